@@ -96,13 +96,13 @@ func movingKey() []byte {
 	return key
 }
 
-// Goal: where readers trust the timestamps, a change never overwrites a record that it has not read. Method: one reaches the old partition
-// long after the fence. The control has producers' timestamps, of which readers warn.
-func TestOldPartitionIsCheckedWithAppendTime(t *testing.T) {
+// Goal: a change of a grown table never overwrites a record that it has not read. Method: one reaches the old partition long after the
+// fence, with each kind of timestamp. The control has another key.
+func TestOldPartitionIsAlwaysChecked(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		port, who, key := statements.PortOf(w.m.SQL()), caller.Local("test"), movingKey()
 		writer := atomicwrite.New(port, who, 2)
-		for name, want := range map[string]error{"LogAppendTime": atomicwrite.ErrConflict, "CreateTime": nil} {
+		for _, name := range []string{"LogAppendTime", "CreateTime"} {
 			_, err := w.m.Client().EnsureTopic(w.ctx, client.NewTopic{
 				Name: name, Partitions: 2, Configs: map[string]string{"message.timestamp.type": name},
 			})
@@ -111,10 +111,17 @@ func TestOldPartitionIsCheckedWithAppendTime(t *testing.T) {
 			w.ok(writer.Fence(w.ctx, topic))
 			<-time.After(10 * time.Minute)
 			w.produce(client.Record{Topic: name, Key: key}.At(0))
-			condition := atomicwrite.Condition{Read: atomicwrite.Ends{1, 1}, Conflicts: func(*record.Record) bool { return true }}
-			err = writer.AppendIf(w.ctx, topic, []atomicwrite.Record{{Record: record.Record{Key: key}, Partition: 1}}, condition)
-			if !errors.Is(err, want) {
-				t.Errorf("%s: %v, want %v", name, err, want)
+			for _, c := range []struct {
+				conflicts bool
+				want      error
+			}{{false, nil}, {true, atomicwrite.ErrConflict}} {
+				condition := atomicwrite.Condition{Read: atomicwrite.Ends{1, 1}, Conflicts: func(r *record.Record) bool {
+					return c.conflicts && r.Value == nil // not the record of the control
+				}}
+				err = writer.AppendIf(w.ctx, topic, []atomicwrite.Record{{Record: record.Record{Key: key, Value: key}, Partition: 1}}, condition)
+				if !errors.Is(err, c.want) {
+					t.Errorf("%s: %v, want %v", name, err, c.want)
+				}
 			}
 		}
 	})

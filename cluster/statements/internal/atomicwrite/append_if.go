@@ -60,7 +60,7 @@ func (w *Writer) AppendIf(ctx context.Context, topic broker.Topic, records []Rec
 		return err
 	}
 	kind := kindFor(all, bytes)
-	if c.Anywhere = c.Anywhere && len(topic.Partitions) > 1 || w.mayHaveOldWriters(topic); c.Anywhere {
+	if c.Anywhere = c.Anywhere && len(topic.Partitions) > 1 || w.isFenced(topic); c.Anywhere {
 		kind = max(kind, brief)
 	}
 	if err = w.appendAll(ctx, topic, kind, all, c); errors.Is(err, errBusy) {

@@ -7,9 +7,8 @@ package atomicwrite
 //
 // An append that has passed the check was prepared before the growth. So it either precedes the marker and is read, or it misses its
 // end, checks again, and starts anew. A transaction checks the count after its last batch, so the fence waits for it. Other producers
-// may keep the old count for minutes, and only a read of all partitions notices them (Condition.Anywhere). A record
-// that it misses has no known order with the change, so readers warn (source.Placement). With LogAppendTime they would trust the
-// timestamps, so the read is then never given up.
+// may keep the old count for any time, so every change of a grown topic reads all partitions before it commits (Condition.Anywhere).
+// A record that arrives after that read is the later write. Readers warn if they cannot tell that (source.Placement).
 
 import (
 	"cmp"
@@ -21,30 +20,20 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// staleMetadata is how long a Kafka producer keeps a partition count by default.
-const staleMetadata = 5 * time.Minute
-
 type fence struct {
 	id    record.TopicID
 	count int
-	at    time.Time
 }
 
-func (w *Writer) fenceOf(topic broker.Topic) (f fence, found bool) {
+// isFenced reports whether this node has fenced a topic with its present count, which it does only after a growth.
+func (w *Writer) isFenced(topic broker.Topic) bool {
 	stored, _ := w.fenced.Load(topic.Name)
-	f, found = stored.(fence)
-	return f, found && f.id == topic.ID && f.count == len(topic.Partitions)
-}
-
-// mayHaveOldWriters reports whether producers may still place keys as before the topic has grown.
-func (w *Writer) mayHaveOldWriters(topic broker.Topic) bool {
-	f, found := w.fenceOf(topic)
-	return found && (time.Since(f.at) < staleMetadata || topic.Config.LogAppendTime)
+	return stored == any(fence{topic.ID, len(topic.Partitions)})
 }
 
 // Fence is for a topic that has grown, and does nothing if this node has fenced it with this count. Errors: ErrConflict, ErrLocked.
 func (w *Writer) Fence(ctx context.Context, topic broker.Topic) error {
-	if _, found := w.fenceOf(topic); found {
+	if w.isFenced(topic) {
 		return nil
 	}
 	p, err := w.acquire(ctx, brief, topic)
@@ -69,7 +58,7 @@ func (w *Writer) Fence(ctx context.Context, topic broker.Topic) error {
 		return err
 	}
 	if err = w.Settle(ctx, topic); err == nil {
-		w.fenced.Store(topic.Name, fence{topic.ID, len(topic.Partitions), time.Now()})
+		w.fenced.Store(topic.Name, fence{topic.ID, len(topic.Partitions)})
 	}
 	return err
 }
