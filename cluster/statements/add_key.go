@@ -138,7 +138,7 @@ func (b *binder) allowKeyless(ctx context.Context, s *source, changed []config.O
 
 // warnOfAddedKey follows a write. A leader that learns late of the configuration of requireKeys accepts records without a key after its
 // check. If the newest metadata lacks that configuration after a write, any such check is still to come, and will find the records. So
-// a node asks once for each topic.
+// a node asks for each topic only until it has got that metadata once.
 func (t *writeTarget) warnOfAddedKey(ctx context.Context) (notes []string) {
 	e := t.engine
 	if t.declared == nil || !t.declared.OwnsTopic || len(t.into.KeyColumns()) > 0 {
@@ -147,10 +147,15 @@ func (t *writeTarget) warnOfAddedKey(ctx context.Context) (notes []string) {
 	if id, _ := e.filledTopics.Load(t.topic.Name); id == t.topic.ID {
 		return nil
 	}
-	e.tryCatchUp(ctx)
+	stale := t.ports.catchUpBriefly(ctx)
 	if now, err := t.ports.Port.Topic(engineCaller, broker.TopicRef{Name: t.topic.Name}); err == nil && now.Config.Compact {
 		return []string{fmt.Sprintf("%sthe topic of %s has just become compacted, as by ADD PRIMARY KEY, and these rows have no key; "+
 			"if the table has a primary key now, they are lost, so write them again", warningPrefix, called(t.into))}
+	}
+	if stale != nil {
+		return []string{fmt.Sprintf("%sthe rows are written, but the cluster's metadata is unavailable, so an ADD PRIMARY KEY at the same time "+
+			"cannot be ruled out; if %s has a primary key once the cluster is back, they are lost, so write them again", warningPrefix,
+			called(t.into))}
 	}
 	e.filledTopics.Store(t.topic.Name, t.topic.ID)
 	return nil

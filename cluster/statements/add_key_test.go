@@ -54,3 +54,20 @@ func TestCanceledAddKey(t *testing.T) {
 		w.gives("SELECT id FROM t", "[1]")
 	})
 }
+
+// Goal: an INSERT says if it cannot rule out an ADD PRIMARY KEY, until one INSERT could. Method: the metadata does not respond.
+func TestInsertWithoutLeaderWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (id int)")
+		notes := func(rows string) []string {
+			r, err := statements.ExecuteWithoutLeader(w.ctx, w.m.SQL(), statements.Request{Text: "INSERT INTO t VALUES " + rows})
+			w.ok(err)
+			return r.Notes
+		}
+		w.has(notes("(1)"), "warning: ", "cannot be ruled out")
+		w.has(notes("(2), (3)"), "warning: ", "cannot be ruled out")
+		w.equal(w.do("INSERT INTO t VALUES (4)").Notes, "[]")
+		w.equal(notes("(5)"), "[]")
+		w.rows(inPostgres+"SELECT sum(id) FROM t", "[15]")
+	})
+}

@@ -39,3 +39,18 @@ func (p overtakenPort) AlterConfigs(who broker.Who, all []broker.AlterConfig, va
 	p.overtake(broker.NewTopic{Name: all[0].Name})
 	p.Port.AlterConfigs(who, all, validateOnly, by, done)
 }
+
+// ExecuteWithoutLeader executes one statement whose own requests for the newest metadata time out.
+func ExecuteWithoutLeader(ctx context.Context, e *Engine, r Request) (Result, error) {
+	all, err := r.Parse()
+	if err != nil {
+		return Result{}, err
+	}
+	a, ports := e.requester(r.Who), e.ports
+	ports.CatchUp = func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	a.ports = &ports
+	return e.executeOne(ctx, a, e.sampler(ctx), all[0], r)
+}

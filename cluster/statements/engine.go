@@ -182,10 +182,12 @@ func (e *Engine) catchUp(ctx context.Context) error {
 const tryCatchUpTimeout = 2 * time.Second
 
 // tryCatchUp is catchUp for read-only statements: while the metadata has no leader, they use this node's copy.
-func (e *Engine) tryCatchUp(ctx context.Context) {
+func (e *Engine) tryCatchUp(ctx context.Context) { _ = e.ports.catchUpBriefly(ctx) }
+
+func (p *Ports) catchUpBriefly(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, tryCatchUpTimeout)
 	defer cancel()
-	_ = e.ports.CatchUp(ctx)
+	return p.CatchUp(ctx)
 }
 
 // asFault converts the error of a request to a *fault.Error.
