@@ -34,7 +34,7 @@ func (b *binder) declareConstraints(c *syntax.Create, s sql.Source) (*mutation.C
 			"TERMINATE it first", called(s), b.naming(writers))
 	}
 	r, scope := &resolver{binder: b}, b.writeScope()
-	scope.Literal = r.warnOfDayOrder
+	scope.Literal = r.warnOfMisreading
 	return constraints.Checked(s, r.env(), scope, c.Name.Pos)
 }
 
@@ -54,7 +54,7 @@ func (r *resolver) target(s sql.Source, at syntax.Pos) (*mutation.Target, error)
 // rowScope is writeScope for the values and constraints of written rows.
 func (b *binder) rowScope() expr.Scope {
 	scope := b.writeScope()
-	scope.Inexact = dayOrderWarner(func(text string) { b.remark(warningPrefix+"%s", text) })
+	scope.Inexact = misreadingWarner(func(text string) { b.remark(warningPrefix+"%s", text) })
 	return scope
 }
 

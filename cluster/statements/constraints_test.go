@@ -3,6 +3,8 @@
 package statements_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,6 +89,31 @@ func TestDayFirstIsWarnedOf(t *testing.T) {
 		strict := statements.Request{Text: inPostgres + "SELECT s::date FROM t", Properties: map[string]string{"read.on.warning": "error"}}
 		w.has(ask(strict, `["2024-03-02"]`), pgtext.DayFirstWarning)
 		w.equal(ask(statements.Request{Text: inPostgres + "SELECT '13.03.2024'::date FROM t WHERE s = '02.03.2024'"}, `["2024-03-13"]`), "[]")
+	})
+}
+
+// Goal: the readers of a persistent query are warned of a doubtful time in its rows, until RESUME. Method: views and a derived stream get
+// a clear text, and then a doubtful one, which is repaired.
+func TestPersistentQueriesWarnOfMisreadTimes(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		for i, c := range []struct{ doubtful, read, warning string }{
+			{"01.03.2024", "2024-03-01 00:00:00+00", "with the day first"},
+			{"2024-07-01 10:00 GMT+0200", "2024-07-01 12:00:00+00", "wrong side of Greenwich"},
+		} {
+			numbered := strings.NewReplacer("#", fmt.Sprint(i)).Replace
+			const clear, want = "'2024-07-01 10:00+02'", `["2024-07-01 08:00:00+00"]`
+			w.do(inPostgres + numbered(`CREATE TABLE t# (id int PRIMARY KEY, s text); INSERT INTO t# VALUES (1, `+clear+`);
+				CREATE MATERIALIZED VIEW m# AS SELECT id, s::timestamptz AS at FROM t#;
+				CREATE STREAM s# (s text); CREATE STREAM d# AS SELECT s::timestamptz AS at FROM s#`))
+			read := inPostgres + numbered("SELECT at::text FROM m#")
+			w.flushed(read, want)
+			w.do(inPostgres + numbered("UPDATE t# SET s = '"+c.doubtful+"'; INSERT INTO s# VALUES ('"+c.doubtful+"'); FLUSH"))
+			for _, query := range []string{read, inPostgres + numbered("SELECT at::text FROM d#")} {
+				w.has(append(w.rows(query, `["`+c.read+`"]`).header.Notes, query), "warning: ", c.warning, "RESUME")
+			}
+			w.do(inPostgres + numbered("UPDATE t# SET s = "+clear+"; FLUSH; RESUME m#"))
+			w.flushed(read, want)
+		}
 	})
 }
 

@@ -102,7 +102,9 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 }
 
 // isAboutText is true for a warning that casts no doubt on a query's sources.
-func isAboutText(note string) bool { return note == warningPrefix+pgtext.DayFirstWarning }
+func isAboutText(note string) bool {
+	return pgtext.IsMisreading(strings.TrimPrefix(note, warningPrefix))
+}
 
 // renew renews as much of the status upstream as the session's settings need.
 func (r readPolicy) renew(ctx context.Context) {

@@ -119,8 +119,10 @@ func (c *conn) decodeParameters(types []row.Type, encoded [][]byte, f formats) (
 			reason := syntax.Errors(err)[0]
 			return nil, errorf(reason.Code, "parameter $%d is no %s: %s", i+1, t, reason.Message)
 		}
-		if f.at(i) == pgproto3.TextFormat && pgtext.DayFirst(&t, string(encoded[i])) {
-			c.warn(warning, pgtext.DayFirstWarning)
+		if f.at(i) == pgproto3.TextFormat {
+			if doubt := pgtext.Misreading(&t, string(encoded[i])); doubt != "" {
+				c.warn(warning, doubt)
+			}
 		}
 		if bytes += len(values[i].Text); bytes > maxRetainedBytes {
 			return nil, errorf(programLimitExceeded, "the parameters have more than %d bytes", maxRetainedBytes)

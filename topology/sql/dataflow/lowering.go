@@ -70,7 +70,7 @@ func newLowering(q *Query, env source.Env, o Options) *lowering {
 	l.compiler = rel.Compiler{Parameters: q.Plan.Parameters, Values: o.Parameters, Scope: expr.Scope{
 		Dialect: q.Plan.Dialect, Functions: env.Functions, Failed: env.Failed, Zone: o.Zone, Builds: func() { l.builders++ },
 		Interrupted: l.tasks.Check, Tasks: l.tasks, Memory: cmp.Or(o.Memory, &expr.PlanMemory{Stored: env.Stored}),
-		Workspace: cmp.Or(o.Workspace, expr.NewWorkspace(env.Hold)), Times: q.Plan.Times,
+		Workspace: cmp.Or(o.Workspace, expr.NewWorkspace(env.Hold)), Times: q.Plan.Times, Misread: env.Failed,
 	}}
 	if q.Plan.Times != expr.RoundedMillis {
 		l.note("times", q.Plan.Times)

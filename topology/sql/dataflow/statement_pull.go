@@ -89,8 +89,9 @@ func (l *lowering) servePulls() error {
 		return nil
 	}
 	// The query has reported a failure when it wrote the row. A reader must not report it again.
-	l.compiler.Scope.Failed = nil
-	defer func() { l.compiler.Scope.Failed = l.env.Failed }()
+	scope := &l.compiler.Scope
+	scope.Failed, scope.Misread = nil, nil
+	defer func() { scope.Failed, scope.Misread = l.env.Failed, l.env.Failed }()
 	if kept.prepare != nil {
 		if err := kept.prepare(); err != nil {
 			return err

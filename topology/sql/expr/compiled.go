@@ -45,6 +45,9 @@ type Scope struct {
 	// during binding if that depends on the values; it is then called again for each such value. With nil, a value that its type's
 	// declaration does not know is reported to Failed.
 	Inexact func(warning string, certain bool)
+	// Misread is for a continuous query, which has no Inexact. It gets the warnings of pgtext.Misreading for the texts that are cast, without
+	// a position, like other doubts about a record. It may be nil.
+	Misread func(at syntax.Pos, warning string)
 
 	// Literal is called when a string constant is read as a value of a type by PostgreSQL's rules, possibly several times. It may be nil.
 	//

@@ -114,6 +114,19 @@ func (s step) then(next step) step {
 	return func(v row.Value) row.Value { return next.on(s(v)) }
 }
 
+func (c *pgConverter) warnOfMisreading(to *row.Type, text string) {
+	if c.scope.Dialect != syntax.Postgres || c.scope.Inexact == nil && c.scope.Misread == nil {
+		return
+	}
+	switch warning := pgtext.Misreading(to, text); {
+	case warning == "":
+	case c.scope.Inexact != nil:
+		c.scope.Inexact(warning, true)
+	default:
+		c.scope.Misread(syntax.Pos{}, warning)
+	}
+}
+
 // step returns nil if a value needs no conversion.
 func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 	if s, ok = c.ruledStep(from, to); ok {
@@ -133,9 +146,7 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 			if len(v.Text) > maxOperandBytes {
 				return c.fail(whyLargeOperand)
 			}
-			if c.scope.Inexact != nil && c.scope.Dialect == syntax.Postgres && pgtext.DayFirst(&to, v.Text) {
-				c.scope.Inexact(pgtext.DayFirstWarning, true)
-			}
+			c.warnOfMisreading(&to, v.Text)
 			return c.fail.unless(read(v))
 		}, true
 	case from.Kind == row.JSON:
