@@ -34,6 +34,9 @@ func (b *binder) alter(a *syntax.Alter) error {
 	if a.Owner.Text != "" {
 		return b.keepOwner(a.Owner, s.owner, s.called())
 	}
+	if a.Key != "" && hasOrigin(s.Source) && s.Table {
+		return b.expectKey(s, a.Key)
+	}
 	b.step.change = change{operation: "alter " + s.kind(), resource: s.kind(), name: s.fullName()}
 	if err := cmp.Or(b.needSource(s), b.knowLabels()); err != nil {
 		return err

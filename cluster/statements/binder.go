@@ -140,6 +140,9 @@ func (b *binder) bind(st syntax.Statement) (*step, error) {
 }
 
 func (b *binder) dispatchByKey(st syntax.Statement) (err error) {
+	if c, ok := st.(*syntax.Create); ok && isExternal(c) && b.config.Headless == "" {
+		return b.expectExternal(c)
+	}
 	if st, err = b.qualified(st); err != nil {
 		return err
 	}

@@ -82,6 +82,8 @@ func (b *binder) relationOf(s *source) pgcatalog.Relation {
 		orderKey(s, &r)
 	}
 	switch {
+	case s.Inferred && hasOrigin(s.Source):
+		r.Options = []string{externalOption}
 	case !b.seesStatement(s):
 	case r.Kind == pgcatalog.Table:
 		r.Options = tableOptions(s)
@@ -119,7 +121,6 @@ func (s *source) relationKind() pgcatalog.Kind {
 
 func (s *source) details() pgcatalog.Details {
 	d := pgcatalog.Details{Created: !s.Inferred, Comment: s.Label.Comment, ColumnComments: s.Label.Comments}
-	d.External = s.Inferred && hasOrigin(s.Source) && d.Comment == "" && d.ColumnComments == nil // a dump must not lose a comment
 	if c := s.Constraints; c != nil {
 		d.NotNull, d.Defaults, d.KeyName = c.NotNull, c.Defaults, c.KeyName
 		for _, k := range c.Checks {

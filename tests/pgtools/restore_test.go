@@ -56,7 +56,7 @@ func TestDumpKeepsSchemasAndConstraints(t *testing.T) {
 }
 
 // Goal: a dump makes the views of captured tables on a cluster with the same capture. Method: two nodes get the change events of an
-// external Debezium, for tables of two schemas. The script must not make those.
+// external Debezium, for tables of two schemas. The script must find those, and fail on a node without them.
 func TestDumpOfCapturedTables(t *testing.T) {
 	database := servers.Postgres(t)
 	original, restored := startNode(t, database), startNode(t, database)
@@ -64,13 +64,19 @@ func TestDumpOfCapturedTables(t *testing.T) {
 		node.capture(t)
 	}
 	original.psql(t, "-c", `CREATE VIEW joined AS SELECT sales.n + shops.n AS n FROM sales JOIN shops USING (id);
-		CREATE MATERIALIZED VIEW eu.total AS SELECT sum(n) FROM joined`)
-	script := original.dump(t)
-	if strings.Contains(script, "CREATE TABLE") || strings.Contains(script, "COPY") {
-		t.Fatal(script)
+		CREATE MATERIALIZED VIEW eu.total AS SELECT sum(n) FROM joined; COMMENT ON TABLE shops IS 'Ours'`)
+	script, one := original.dump(t), original.dump(t, "-t", "eu.sales")
+	if !strings.Contains(one, "CREATE TABLE eu.sales (\n    id bigint NOT NULL,\n    n bigint\n)\nWITH (external='true');") {
+		t.Error(one)
+	}
+	psql := exec.CommandContext(t.Context(), servers.PostgresProgram(t, "psql"), "-X", "-v", "ON_ERROR_STOP=1", "-d",
+		string(startNode(t, database)))
+	psql.Stdin = strings.NewReader(script)
+	if out, err := psql.CombinedOutput(); err == nil || !strings.Contains(string(out), "start its connector") {
+		t.Errorf("%v: %s", err, out)
 	}
 	restored.restore(t, script)
-	if problem := difference(restored.dump(t), script, "eu.sales"); problem != "" {
+	if problem := difference(restored.dump(t), script, "Ours"); problem != "" {
 		t.Error(problem)
 	}
 	results := func(s server) string { return s.psql(t, "-c", "FLUSH", "-c", "SELECT * FROM eu.total") }

@@ -109,7 +109,6 @@ const (
 	publicOID     = 2200
 	standardOID   = 13000
 	extensionOID  = 13001
-	externalOID   = 13002 // the extension of external tables
 	firstUserOID  = 16384
 )
 

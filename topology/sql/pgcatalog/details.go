@@ -14,7 +14,6 @@ import (
 // Unstable: it is for the engine.
 type Details struct {
 	Created        bool // by a user, so that it is no captured table or actor type, whatever its schema
-	External       bool // its first use declares it again from a connector or an application, so a dump leaves it out
 	Comment        string
 	ColumnComments map[string]string
 	NotNull        []string // beside the primary key

@@ -1,50 +1,27 @@
 package pgcatalog
 
-// No statement can make a user-defined function, a captured table or an actor type: they come with a program or a connector. So the
-// catalog lists them as members of extensions with built-in OIDs, which pg_dump leaves out of its script.
-//
-// The tables are also the extension's configuration tables, so that a dump has their rows. A warning would not do, since pg_dump shows
-// those of the server only with --verbose.
+// No statement can make a user-defined function: it comes with a program. So the catalog lists such functions as members of an extension
+// with a built-in OID, which pg_dump leaves out of its script.
 
-import "slices"
-
-var extensions = []named{{extensionOID, "millstream_functions"}, {externalOID, "millstream_external_tables"}}
-
-// pgExtension lists the extensions that have members.
-func (c *Catalog) pgExtension() (rows []fields) {
-	members := c.extensionMembers()
-	for _, e := range extensions {
-		if slices.ContainsFunc(members, func(m fields) bool { return m["refobjid"] == any(e.oid) }) {
-			f := fields{"oid": e.oid, "extname": e.name, "extowner": hashOID(c.session.User), "extnamespace": publicOID, "extversion": "1"}
-			if e.oid == externalOID {
-				var tables []any
-				for _, r := range c.externalTables() {
-					tables = append(tables, r.oid)
-				}
-				f["extconfig"], f["extcondition"] = tables, make([]string, len(tables))
-			}
-			rows = append(rows, f)
-		}
+// pgExtension lists that extension if it has members.
+func (c *Catalog) pgExtension() []fields {
+	if len(c.extensionMembers()) == 0 {
+		return nil
 	}
-	return rows
-}
-
-func (c *Catalog) externalTables() []*class {
-	return slices.DeleteFunc(c.classes(Table), func(r *class) bool { return !r.Details.External })
+	return []fields{{
+		"oid": uint32(extensionOID), "extname": "millstream_functions", "extowner": hashOID(c.session.User), "extnamespace": publicOID,
+		"extversion": "1",
+	}}
 }
 
 // extensionMembers returns their rows of pg_depend.
 func (c *Catalog) extensionMembers() (rows []fields) {
-	add := func(extension, catalog, oid uint32) {
-		rows = append(rows, fields{"classid": catalog, "objid": oid, "refclassid": pgExtensionOID, "refobjid": extension, "deptype": "e"})
-	}
 	for _, p := range c.procedures() {
 		if p.schema == publicOID {
-			add(extensionOID, pgProcOID, p.oid)
+			rows = append(rows, fields{
+				"classid": uint32(pgProcOID), "objid": p.oid, "refclassid": pgExtensionOID, "refobjid": uint32(extensionOID), "deptype": "e",
+			})
 		}
-	}
-	for _, r := range c.externalTables() {
-		add(externalOID, pgClassOID, r.oid)
 	}
 	return rows
 }
