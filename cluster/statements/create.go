@@ -182,7 +182,11 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	if err := b.enterDeclared(c, s, old, owns); err != nil {
 		return err
 	}
-	b.warnOfExistingRows(old, b.draft.sources[fold(s.Name)])
+	next := b.draft.sources[fold(s.Name)]
+	b.warnOfExistingRows(old, next)
+	if old != nil && old.relabelled() {
+		return b.needOwnTopic(next)
+	}
 	return nil
 }
 

@@ -45,7 +45,8 @@ func (w world) in(session pgcatalog.Session, text string) statements.Result {
 // two inputs, and then replace the plain view between them and the materialized one.
 func TestRenamedViewKeepsItsState(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
-		w.do(inPostgres + `CREATE SCHEMA s; CREATE TABLE s.a (id int PRIMARY KEY); CREATE TABLE s.b (id int PRIMARY KEY);
+		w.do(inPostgres + `CREATE SCHEMA s; CREATE TABLE s.a (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = 's.a', PARTITIONS = 1);
+			CREATE TABLE s.b (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = 's.b', PARTITIONS = 1);
 			INSERT INTO s.a VALUES (1), (2); INSERT INTO s.b VALUES (10);
 			CREATE VIEW s.plain AS SELECT a.id FROM s.a; CREATE MATERIALIZED VIEW s.m AS SELECT sum(id) AS n FROM s.plain`)
 		was := w.states("VIEW_S_M_1 RUNNING")[0]

@@ -64,7 +64,7 @@ func (b *binder) mayRename(s, next *source) error {
 			return err
 		}
 	}
-	return cmp.Or(b.needSchemaOfUser(name.Schema), b.checkName(next))
+	return cmp.Or(b.needSchemaOfUser(name.Schema), b.checkName(next), b.needOwnTopic(next))
 }
 
 // renamedIn returns a stored statement with another name for a source of the catalog. With own, it is the statement that defines it.

@@ -7,6 +7,9 @@ package statements
 //
 //	CREATE TABLE old (…) WITH (KAFKA_TOPIC = 'orders', PARTITIONS = 1)
 //	CREATE TABLE orders (…) WITH (KAFKA_TOPIC = 'orders-2', PARTITIONS = 1)
+//
+// Without it, that site gets a new topic or one with a numbered topic beside it, and warns (warnOfCopies). It could not notice that two
+// names were swapped, so this site refuses that (needOwnTopic).
 
 import (
 	"fmt"
@@ -16,6 +19,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -52,6 +56,22 @@ func (s *source) statementWithTopic() string {
 	}
 	first := c.With[0].Name.Pos.Offset
 	return s.Statement[:first] + with + ", " + s.Statement[first:]
+}
+
+// needOwnTopic refuses a renamed declaration whose statement would read another existing topic if it were run at a second site.
+func (b *binder) needOwnTopic(s *source) error {
+	name := s.fullName()
+	if s.Derived || s.View != nil || s.Topic == name || isBeside(s.Topic, name) || b.partitions(name) == 0 {
+		return nil
+	}
+	if c := parseCreate(s.Statement); c != nil && !s.Inferred {
+		if _, named := written(c, "KAFKA_TOPIC"); named {
+			return nil
+		}
+	}
+	return withState(notSupported, fault.New(fault.PolicyViolation, "%s would have the rows of topic %s, but at a second site its statement "+
+		"would read topic %s", syntax.QuoteName(name), s.Topic, name).WithHint("first DROP what has topic %s, with DELETE TOPIC; or declare "+
+		"this one with CREATE OR REPLACE … WITH (KAFKA_TOPIC = %s), and keep that in your scripts", name, syntax.QuoteString(s.Topic)))
 }
 
 // maxWarnedCopies is how many topics a warning of warnOfCopies names.
