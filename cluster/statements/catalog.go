@@ -55,6 +55,8 @@ type source struct {
 
 	Constraints *mutation.Constraints `json:"constraints,omitempty"`
 	Label       label                 `json:"label,omitzero"`
+	// Dropped lists the columns that CREATE OR REPLACE has left out, whose values the records may still have. Release 0.3.0 ignores it.
+	Dropped []string `json:"dropped,omitempty"`
 
 	// These are for a captured table. Release 0.3.0 ignores them.
 	Origin  tableName `json:"origin,omitzero"`

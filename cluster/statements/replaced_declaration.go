@@ -29,7 +29,7 @@ func (b *binder) warnOfExistingRows(old, next *source) {
 	if ofKey != "" && b.correctsKey(old.Source, next.Source) {
 		ofKey = ""
 	}
-	warnings := []string{ofKey, renameWarning(old, next), unfilledWarning(old, next), unverifiedWarning(old, next)}
+	warnings := []string{ofKey, renameWarning(old, next), returnedWarning(old, next), unfilledWarning(old, next), unverifiedWarning(old, next)}
 	if cmp.Or(warnings...) == "" || b.isEmpty(next.Topic) {
 		return
 	}
@@ -72,18 +72,72 @@ func describedKey(s sql.Source) string {
 
 func keyWarning(old, next *source) string {
 	was, is := describedKey(old.Source), describedKey(next.Source)
-	if !old.Table || was == is {
+	if was == is {
 		return ""
+	}
+	if !old.Table {
+		return streamKeyWarning(old, next)
 	}
 	return "the key of " + next.called() + " was " + was + ", and its records keep their keys, which are now read as " + is +
 		". Unless they were written so, rows are missing or have wrong values, and a write may replace another row. In that case declare " +
 		"the former key again before any write; then " + newKeyAdvice
 }
 
+// streamKeyWarning is for a stream whose key differs. A KEY that is only added to the columns, or left out of them, changes no value.
+func streamKeyWarning(old, next *source) string {
+	keepsKeyColumn := func(s, other *source) bool {
+		return slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return c.Key && other.hasColumn(c.Name) })
+	}
+	bothKeyed := len(old.KeyColumns()) > 0 && len(next.KeyColumns()) > 0
+	if !bothKeyed && !keepsKeyColumn(old, next) && !keepsKeyColumn(next, old) {
+		return ""
+	}
+	described := func(s *source) string {
+		if len(s.KeyColumns()) == 0 {
+			return "no column"
+		}
+		return describedKey(s.Source)
+	}
+	return "the records of " + next.called() + " keep their keys, which were read as " + described(old) + ", and are now read as " +
+		described(next) + ". Unless they were written so, existing rows have wrong values or NULL. In that case declare the former KEY " +
+		"again before any write; for another key, use CREATE STREAM … AS SELECT … PARTITION BY"
+}
+
+func (s *source) hasColumn(name string) bool {
+	return slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return fold(c.Name) == fold(name) })
+}
+
+// droppedColumns returns source.Dropped of a new declaration. old may be nil.
+func droppedColumns(old, next *source) []string {
+	if old == nil || old.Topic != next.Topic || hasOrigin(next.Source) {
+		return nil
+	}
+	return append(slices.DeleteFunc(slices.Clone(old.Dropped), next.hasColumn), columnsBeyond(old, next)...)
+}
+
+// returnedWarning is for columns that were dropped and are declared again. In PostgreSQL they would start without values.
+func returnedWarning(old, next *source) string {
+	var names, assignments []string
+	for _, name := range columnsBeyond(next, old) {
+		if slices.ContainsFunc(old.Dropped, func(dropped string) bool { return fold(dropped) == fold(name) }) {
+			names, assignments = append(names, name), append(assignments, syntax.QuoteName(name)+" = DEFAULT")
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	advice := "give the new column another name"
+	if next.updatable() {
+		advice = "run UPDATE " + next.nameInStatement() + " SET " + strings.Join(assignments, ", ")
+	}
+	return "the records of " + next.called() + " have kept their values of " + quotedNames(names) + ", which an earlier declaration has " +
+		"dropped, so existing rows show them again; to start without them, " + advice
+}
+
 // columnsBeyond lists the columns of s that are no keys, and that another source lacks.
 func columnsBeyond(s, other *source) (names []string) {
 	for _, c := range s.Columns {
-		if !c.Key && !slices.ContainsFunc(other.Columns, func(o sql.Column) bool { return fold(o.Name) == fold(c.Name) }) {
+		if !c.Key && !other.hasColumn(c.Name) {
 			names = append(names, c.Name)
 		}
 	}

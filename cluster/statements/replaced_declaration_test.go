@@ -57,7 +57,7 @@ func TestReplacedColumnsWarn(t *testing.T) {
 		replace("old int")
 		w.do(inPostgres + "INSERT INTO t VALUES (1, -1), (2, NULL), (3, 3)")
 		w.has(replace("x int").Notes, "have NULL for x", "not the values of", "UPDATE t SET new = old")
-		w.equal(replace("old int, x int").Notes, "[]")
+		w.has(replace("old int, x int").Notes, "show them again")
 		w.do(inPostgres + "UPDATE t SET x = old")
 		w.equal(replace("x int").Notes, "[]")
 		const defaults = ", y int NOT NULL DEFAULT 5, z int NOT NULL DEFAULT 6"
@@ -68,6 +68,45 @@ func TestReplacedColumnsWarn(t *testing.T) {
 
 		w.do(inPostgres + "CREATE TABLE log (n int); INSERT INTO log VALUES (1)")
 		w.warns("CREATE OR REPLACE TABLE log (n int, m int DEFAULT 1)", "read them with coalesce", true)
+	})
+}
+
+// Goal: a column that is declared again says that its values return. Method: drop it, replace the table once more, restart, add it, and
+// follow the advice. A column that was never dropped is the control.
+func TestDroppedColumnReturnsWithWarning(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const replace = "CREATE OR REPLACE TABLE t (id int PRIMARY KEY, n int"
+		w.do(inPostgres + replace + ", gone text); INSERT INTO t VALUES (1, 2, 'old');" + replace + ")")
+		w.warns(replace+", fresh int)", "warning", false)
+		w.ok(w.start())
+		again := w.do(inPostgres + replace + ", fresh int, GONE text)")
+		w.has(again.Notes, "warning: ", "show them again")
+		w.do(w.advised(again, "UPDATE"))
+		w.rows(inPostgres+"SELECT * FROM t", "[1,2,null,null]")
+		w.warns(replace+", fresh int, gone text)", "warning", false)
+
+		w.do(inPostgres + "CREATE TABLE log (n int, m int); INSERT INTO log VALUES (1, 2); CREATE OR REPLACE TABLE log (n int)")
+		w.warns("CREATE OR REPLACE TABLE log (n int, m int)", "another name", true)
+	})
+}
+
+// Goal: another KEY for the rows of a stream is warned of, with a remedy that works. Method: each change of it; the controls only add or
+// leave out the key's column.
+func TestReplacedStreamKeyWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const replace, warning = "CREATE OR REPLACE STREAM s ", "keep their keys"
+		const original = inPostgres + replace + "(a int KEY, b int)"
+		w.do(original + "; INSERT INTO s VALUES (1, 2)")
+		for columns, want := range map[string]bool{
+			"(a int, b int KEY)": true, "(a int, b int)": true, "(a text KEY, b int)": true, "(b int)": false, "(a int KEY, b int, c int)": false,
+		} {
+			w.warns(replace+columns, warning, want)
+			w.do(original)
+		}
+		w.do(inPostgres + replace + "(b int)")
+		w.warns(replace+"(k int KEY, b int)", warning, false)
+		w.do(original + "; CREATE STREAM by_b AS SELECT * FROM s PARTITION BY b")
+		w.gives("SELECT a, b FROM by_b", "[1,2]")
 	})
 }
 
@@ -106,6 +145,32 @@ func TestTruncatedKeyIsRefused(t *testing.T) {
 		w.hasState(err, "22008")
 		w.warns("INSERT INTO k VALUES ("+fine+")", "warning: a key is truncated", true)
 		w.do(inPostgres + "CREATE TABLE rounded (a timestamp(3) PRIMARY KEY, v int); INSERT INTO rounded VALUES (" + fine + ") RETURNING a")
+	})
+}
+
+// Goal: neither a DEFAULT nor a persistent query truncates a table's key. Method: constant and computed defaults, in each kind of write.
+// The controls have whole milliseconds, or room for microseconds.
+func TestDefaultKeyIsNotTruncated(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		create := func(name, value, with string) string {
+			return inPostgres + "CREATE TABLE " + name + " (a timestamp PRIMARY KEY DEFAULT " + value + ", v int)" + with
+		}
+		const fine = "'2024-01-01 00:00:00.000001'"
+		w.rejects(create("k", fine, ""), "22008", "KEY_FORMAT = 'JSON'")
+		w.do(create("k", "timestamp "+fine+" + floor(random()) * interval '1 day'", "") + "; INSERT INTO k VALUES ('2024-01-01', 1)")
+		for _, text := range []string{
+			"INSERT INTO k (v) VALUES (2)", "INSERT INTO k VALUES (DEFAULT, 2) RETURNING a", "UPDATE k SET a = DEFAULT",
+			"INSERT INTO k (v) SELECT 2 ON CONFLICT DO NOTHING",
+		} {
+			w.rejects(inPostgres+text, "22008")
+		}
+		w.do(inPostgres + "CREATE STREAM s (a timestamp, v int)")
+		w.rejects(inPostgres+"INSERT INTO k SELECT * FROM s", "42809", "ON CONFLICT")
+		w.rows(inPostgres+"SELECT v FROM k", "[1]")
+
+		w.do(create("whole", "now()", "") + "; INSERT INTO whole (v) VALUES (1)")
+		w.do(create("roomy", fine, " WITH (KEY_FORMAT = 'JSON')") + "; INSERT INTO roomy (v) VALUES (1)")
+		w.rows(inPostgres+"SELECT a::text FROM roomy", `["2024-01-01 00:00:00.000001"]`)
 	})
 }
 

@@ -83,7 +83,7 @@ func (t *Target) constrain(c *Constraints) error {
 		if err != nil {
 			return err
 		}
-		t.defaults[at] = func() (row.Value, error) { return column.Assign(compiled, t.at) }
+		t.defaults[at] = t.defaultOf(at, compiled)
 		if compiled.Constant {
 			v, err := t.defaults[at]()
 			if err != nil {
@@ -102,6 +102,23 @@ func (t *Target) constrain(c *Constraints) error {
 		t.checks = append(t.checks, check{k, holds})
 	}
 	return nil
+}
+
+// defaultOf returns the function that evaluates a column's DEFAULT. For a table's key it first keeps all microseconds, so that Convert
+// can refuse to drop them.
+func (t *Target) defaultOf(at int, value expr.Compiled) func() (row.Value, error) {
+	column := t.Columns[at]
+	isKey := t.Table && column.Key
+	if isKey {
+		column = source.MarkTimes(t.Source, func(_ source.Column, of *row.Type) { of.Micros = true }).Columns[at]
+	}
+	return func() (row.Value, error) {
+		v, err := column.Assign(value, t.at)
+		if err != nil || !isKey {
+			return v, err
+		}
+		return t.Convert(at, column.Type, v)
+	}
 }
 
 // compile gives an expression the meaning of its declaration's dialect, whichever the session has.
