@@ -67,21 +67,21 @@ func (s *shell) contextAdd(c *urfave.Context) error {
 	if p.Login, err = s.forKeeping(s.login); err != nil {
 		return err
 	}
-	all, err := s.readContexts()
-	if err != nil {
+	isCurrent := false
+	if err := s.changeContexts(c.Context, func(all *contexts) error {
+		if _, there := all.Contexts[name]; there && !c.Bool("replace") {
+			return fail(exitConflict, fmt.Sprintf("there is a context %q already", name)).hint("--replace, or another name")
+		}
+		all.Contexts[name] = p
+		if c.Bool("use") {
+			all.Current = name
+		}
+		isCurrent = all.Current == name
+		return nil
+	}); err != nil {
 		return err
 	}
-	if _, there := all.Contexts[name]; there && !c.Bool("replace") {
-		return fail(exitConflict, fmt.Sprintf("there is a context %q already", name)).hint("--replace, or another name")
-	}
-	all.Contexts[name] = p
-	if c.Bool("use") {
-		all.Current = name
-	}
-	if err := s.writeContexts(all); err != nil {
-		return err
-	}
-	if all.Current == name {
+	if isCurrent {
 		s.notef("context %s is there and current", name)
 	} else {
 		s.notef("context %s is there; `millstream context use %s` makes it the current one", name, name)
@@ -133,29 +133,29 @@ func (s *shell) contextList(c *urfave.Context) error {
 }
 
 func (s *shell) contextUse(c *urfave.Context) error {
-	all, err := s.readContexts()
-	if err != nil {
-		return err
-	}
 	if c.Bool("none") {
 		if err := noArguments(c); err != nil {
 			return err
 		}
-		all.Current = ""
-		return s.writeContexts(all)
+		return s.changeContexts(c.Context, func(all *contexts) error {
+			all.Current = ""
+			return nil
+		})
 	}
 	name, err := oneArgument(c, "NAME")
 	if err != nil {
 		return err
 	}
-	if _, there := all.Contexts[name]; !there {
-		return noSuchContext(all, name)
-	}
-	all.Current = name
-	if v := s.env(contextVariable); v != "" && v != name {
-		s.notef("%s=%s goes before it here", contextVariable, v)
-	}
-	return s.writeContexts(all)
+	return s.changeContexts(c.Context, func(all *contexts) error {
+		if _, there := all.Contexts[name]; !there {
+			return noSuchContext(*all, name)
+		}
+		all.Current = name
+		if v := s.env(contextVariable); v != "" && v != name {
+			s.notef("%s=%s goes before it here", contextVariable, v)
+		}
+		return nil
+	})
 }
 
 func (s *shell) contextRemove(c *urfave.Context) error {
@@ -163,21 +163,19 @@ func (s *shell) contextRemove(c *urfave.Context) error {
 	if len(names) == 0 {
 		return usage("context rm takes at least one NAME").hint("millstream context rm --help")
 	}
-	all, err := s.readContexts()
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if _, there := all.Contexts[name]; !there {
-			return noSuchContext(all, name) // none goes unless all are known
+	return s.changeContexts(c.Context, func(all *contexts) error {
+		for _, name := range names {
+			if _, there := all.Contexts[name]; !there {
+				return noSuchContext(*all, name) // none goes unless all are known
+			}
 		}
-	}
-	for _, name := range names {
-		delete(all.Contexts, name)
-		if all.Current == name {
-			all.Current = ""
-			s.notef("there is no current context any more")
+		for _, name := range names {
+			delete(all.Contexts, name)
+			if all.Current == name {
+				all.Current = ""
+				s.notef("there is no current context any more")
+			}
 		}
-	}
-	return s.writeContexts(all)
+		return nil
+	})
 }

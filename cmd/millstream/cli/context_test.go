@@ -3,10 +3,12 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -109,5 +111,38 @@ func TestContextsLead(t *testing.T) {
 	}
 	if o := commandLine(t, "", env, "__complete", "context", "use", "n").must(t, 0); o.stdout != "nobody\n" {
 		t.Errorf("completion of contexts: %q", o.stdout)
+	}
+}
+
+// Goal: commands that change the contexts at the same time lose no change, and only one gets a name. Method: each opens the lock file
+// itself, as processes do.
+func TestConcurrentContexts(t *testing.T) {
+	t.Parallel()
+	const writers = 16
+	env := []string{"XDG_CONFIG_HOME=" + t.TempDir()}
+	do := func(line string) outcome { return commandLine(t, "", env, strings.Fields(line)...) }
+	want, codes := []string{"shared"}, make([][3]int, writers)
+	for i := range writers {
+		do(fmt.Sprintf("context add old%02d --grpc 127.0.0.1:1", i)).must(t, 0)
+		want = append(want, fmt.Sprintf("new%02d", i))
+	}
+	var running sync.WaitGroup
+	for i := range writers {
+		running.Go(func() {
+			codes[i][0] = do(fmt.Sprintf("context add new%02d --grpc 127.0.0.1:1 --use", i)).code
+			codes[i][1] = do(fmt.Sprintf("context rm old%02d", i)).code
+			codes[i][2] = do("context add shared --grpc 127.0.0.1:1").code
+		})
+	}
+	running.Wait()
+	counts := map[[3]int]int{}
+	for _, c := range codes {
+		counts[c]++
+	}
+	if counts[[3]int{}] != 1 || counts[[3]int{0, 0, exitConflict}] != writers-1 {
+		t.Errorf("the exit codes are %v", codes)
+	}
+	if got := strings.Fields(do("context ls --output name").stdout); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		t.Errorf("the contexts are %v", got)
 	}
 }

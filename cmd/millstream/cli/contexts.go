@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"maps"
@@ -82,17 +83,30 @@ func (s *shell) readContexts() (contexts, error) {
 	return c, nil
 }
 
-// writeContexts replaces the file at once. Only its owner may read it.
-func (s *shell) writeContexts(c contexts) error {
+// changeContexts reads the file, lets change edit it, and replaces it at once, while other commands that change it wait. Only its owner may
+// read it.
+func (s *shell) changeContexts(ctx context.Context, change func(*contexts) error) error {
 	name := s.contextsFile()
 	if name == "" {
 		return fail(exitFailure, "there is no place for contexts").
 			because("neither XDG_CONFIG_HOME nor HOME is set in the environment").hint("set HOME")
 	}
-	text, err := yaml.Marshal(c)
-	if err == nil {
-		err = os.MkdirAll(filepath.Dir(name), 0o700)
+	release, err := lockContexts(ctx, name)
+	if errors.Is(err, errLocked) {
+		return fail(exitFailure, "the contexts cannot be written").because("%v", err).hint("repeat the command when that one has ended")
 	}
+	if err != nil {
+		return fail(exitFailure, "the contexts cannot be written").because("%v", err)
+	}
+	defer func() { _ = release() }() // the lock ends with the process anyway
+	c, err := s.readContexts()
+	if err != nil {
+		return err
+	}
+	if err := change(&c); err != nil {
+		return err
+	}
+	text, err := yaml.Marshal(c)
 	if err == nil {
 		err = replaceFile(name, text)
 	}
