@@ -120,7 +120,7 @@ func (s *shell) mirrorStatus(c *urfave.Context) error {
 	if err == nil && c.IsSet("wait") && !caughtUp {
 		state := string(status.State)
 		if status.GroupsPending {
-			state += ", and has yet to copy the groups"
+			state += ", and has yet to copy the groups or to check the schema ids"
 		} else if status.State == mirror.StatePromoted || status.CaughtUp {
 			state += ", and has yet to look for records beyond the cut"
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// pollInterval is how often the first task looks for new schemas on behalf of other tasks, which cannot wake it.
+	// pollInterval is how often the first task looks for new topics, and for new schemas on behalf of other tasks, which cannot wake it.
 	pollInterval = 250 * time.Millisecond
 	// perRequest spaces the refreshes of a hosted registry, so that they send ten requests a second on average.
 	perRequest = 100 * time.Millisecond
@@ -33,6 +33,7 @@ type follower struct {
 	from    source
 	parsed  parseCheck
 	samples samples
+	first   firstSamples
 	late    lateness
 
 	idle     bool               // all topics are promoted
@@ -54,12 +55,12 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
-// awaitChange returns when a refresh is due, or records may wait for a schema.
+// awaitChange returns when a refresh is due, a topic is ready for its first review, or records may wait for a schema.
 func (f *follower) awaitChange(ctx context.Context) {
 	refresh := time.NewTimer(f.refresh.Sub(f.env.Task.Now()))
 	defer refresh.Stop()
 	var poll <-chan time.Time
-	if f.env.Task.Count > 1 && !f.idle {
+	if !f.idle {
 		ticker := time.NewTicker(pollInterval)
 		defer ticker.Stop()
 		poll = ticker.C
@@ -67,6 +68,12 @@ func (f *follower) awaitChange(ctx context.Context) {
 	for {
 		select {
 		case <-poll:
+			if f.sampleNew(ctx) {
+				return
+			}
+			if f.env.Task.Count == 1 {
+				continue
+			}
 			end, err := f.from.end(ctx, f.here)
 			if holdsRecords(err, f.here) || end.origin != "" && !end.reachedBy(f.here) {
 				return
@@ -108,6 +115,8 @@ func (f *follower) copy(ctx context.Context, due bool, topics []mirror.Topic, ne
 	if due && f.status.Load().err == nil { // while records wait, there are no new ones
 		f.samples.takeCopies(ctx, f.env)
 	}
+	f.sampleNew(ctx)
+	next.reviewed = f.first.taken // if the copy fails, its warning stands for the review
 	result, err := copyOnce(ctx, f.env, f.from, turn)
 	if f.here = result.here; result.content != nil {
 		f.requests = result.requests

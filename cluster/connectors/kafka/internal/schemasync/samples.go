@@ -247,14 +247,17 @@ func (s *samples) takeCopies(ctx context.Context, env *site.Env) {
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
 	for i, has := range env.Target.Logs.Ranges(ctx, parts) {
-		p := parts[i]
-		s.topics[p.Topic].take(p.Number, has, func(from record.Offset) mirror.Records {
-			return env.Target.Logs.Read(ctx, []mirror.Read{{Partition: p, From: from, MaxBytes: sampleBytes}}, sampleBytes, 0)[0]
-		})
+		s.takeCopy(ctx, env, parts[i], has)
 		if s.next++; ctx.Err() != nil {
 			return
 		}
 	}
+}
+
+func (s *samples) takeCopy(ctx context.Context, env *site.Env, p mirror.Partition, has mirror.Range) bool {
+	return s.topics[p.Topic].take(p.Number, has, func(from record.Offset) mirror.Records {
+		return env.Target.Logs.Read(ctx, []mirror.Read{{Partition: p, From: from, MaxBytes: sampleBytes}}, sampleBytes, 0)[0]
+	})
 }
 
 // sampleSource samples the longest partition of each topic in the other cluster. It also returns the topics that it could not read.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Syncer is the part of a mirror's task that copies schemas, if the task leads, and holds records back until that is done. It is
@@ -15,6 +16,7 @@ import (
 type Syncer struct {
 	env     *site.Env
 	enabled bool
+	checks  func(topic string) bool
 	// gate has one element while no caller of Await uses it.
 	gate chan *gate
 	// passed is when the last successful check of the gate began.
@@ -29,12 +31,14 @@ type status struct {
 	versions int64 // -1 if the other cluster has no registry
 	warnings []string
 	doubts   map[string]string
-	err      error // why records wait
+	err      error                   // why records wait
+	reviewed map[record.TopicID]bool // the topics that have had their first review, or a warning instead
 }
 
 // New does no I/O.
 func New(env *site.Env) *Syncer {
 	s := &Syncer{env: env, enabled: env.Task.Config.Bool(keyEnabled), gate: make(chan *gate, 1), wake: make(chan struct{}, 1)}
+	s.checks = checkedTopics(env)
 	s.gate <- &gate{Syncer: s}
 	s.status.Store(&status{versions: -1})
 	return s
@@ -65,4 +69,5 @@ func (s *Syncer) Report(p *mirror.Progress) {
 		p.Copied[countKey] += last.versions
 	}
 	p.AddDoubts(last.doubts)
+	p.FirstRefresh = p.FirstRefresh || s.enabled && s.env.Leads() && len(s.without(last.reviewed)) > 0
 }
