@@ -122,15 +122,8 @@ func promotionListing(p mirror.Promoted, endsReverse bool, now time.Time) listin
 			cut += fmt.Sprintf(" and %d more", len(ends)-maxShownCuts)
 		}
 		var notes []string
-		switch {
-		case !t.Forced:
-		case t.LagRecords < 0:
-			notes = append(notes, "forced; its lag is unknown")
-		case t.LagKnownMs > 0:
-			age := roughMs(new(now.UnixMilli() - t.LagKnownMs))
-			notes = append(notes, fmt.Sprintf("forced; its lag was %s, %s ago", count(t.LagRecords, "record"), age))
-		default:
-			notes = append(notes, "forced; its lag was "+count(t.LagRecords, "record"))
+		if t.Forced {
+			notes = append(notes, "forced; "+forcedLag(t, now))
 		}
 		if t.Reverse {
 			notes = append(notes, "new records are copied to the source")
@@ -138,4 +131,19 @@ func promotionListing(p mirror.Promoted, endsReverse bool, now time.Time) listin
 		l.rows, l.names = append(l.rows, []string{t.Name, result, cut, orDash(strings.Join(notes, "; "))}), append(l.names, t.Name)
 	}
 	return l
+}
+
+// forcedLag says what a forced promotion has left behind. An idle topic's check is stored only about once a minute, so its time is no lag.
+func forcedLag(t mirror.PromotedTopic, now time.Time) string {
+	switch {
+	case t.LagRecords < 0:
+		return "its lag is unknown"
+	case t.LagRecords == 0 && t.LagKnownMs == 0:
+		return "nothing was missing"
+	case t.LagRecords == 0:
+		return "nothing is known to be missing; it was complete at " + time.UnixMilli(t.LagKnownMs).UTC().Format(time.RFC3339)
+	case t.LagKnownMs > 0:
+		return fmt.Sprintf("its lag was %s, %s ago", count(t.LagRecords, "record"), roughMs(new(now.UnixMilli()-t.LagKnownMs)))
+	}
+	return "its lag was " + count(t.LagRecords, "record")
 }

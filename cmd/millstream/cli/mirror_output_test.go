@@ -81,6 +81,10 @@ func TestMirrorOutput(t *testing.T) {
 		{Name: "a", Cut: make([]int64, 10), Reverse: true}, {Name: "b", Cut: []int64{4}, Already: true, Forced: true, LagRecords: -1},
 		{Name: "c", Cut: []int64{7, 8}, Forced: true, LagRecords: 12, LagKnownMs: mirrorNow.Add(-90 * time.Second).UnixMilli()},
 	}}
+	idle := mirror.Promoted{Topics: []mirror.PromotedTopic{
+		{Name: "seen", Cut: []int64{3}, Forced: true},
+		{Name: "lost", Cut: []int64{3}, Forced: true, LagKnownMs: mirrorNow.Add(-time.Minute).UnixMilli()},
+	}}
 	step("status", func() error { return s.printMirror(busyMirror(), false, mirrorNow) })
 	step("paused", func() error { return s.printMirror(paused, false, mirrorNow) })
 	step("ls", func() error { return s.show("table", mirrorListing([]mirror.Status{busyMirror(), paused}, mirrorNow)) })
@@ -91,6 +95,7 @@ func TestMirrorOutput(t *testing.T) {
 		step("its verdict", func() error { return s.judgeVerification("old", mirror.Verification{Topics: verified.Topics[from:]}) })
 	}
 	step("promote", func() error { return s.show("table", promotionListing(promoted, false, mirrorNow)) })
+	step("promote idle topics", func() error { return s.show("table", promotionListing(idle, false, mirrorNow)) })
 	added := listing{value: addedMirror{&plan, paused}}
 	for _, l := range []listing{added, verificationListing(verified), promotionListing(promoted, false, mirrorNow)} {
 		step("json", func() error { return s.show("json", l) })

@@ -108,8 +108,8 @@ func overdueWarning(t mirror.Topic, n record.Partition) string {
 }
 
 func missedWarning(p mirror.Partition, c mirror.Checkpoint) string {
-	return fmt.Sprintf("the other cluster has deleted %d offsets of %s/%d, all before offset %d, that were not copied yet, so the copy has "+
-		"missed them. Let it keep records longer, or raise %s", c.Missed, p.Topic, p.Number, c.SkippedTo, site.KeyBytesPerSecond)
+	return fmt.Sprintf("the other cluster has deleted %s of %s/%d, all before offset %d, that the copy had not reached, and so has "+
+		"missed. Let it keep records longer, or raise %s", site.Count(c.Missed, "offset"), p.Topic, p.Number, c.SkippedTo, site.KeyBytesPerSecond)
 }
 
 func heldReason(p mirror.Partition, stable record.Offset, since time.Duration) string {

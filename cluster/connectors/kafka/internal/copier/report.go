@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/mirror"
 )
@@ -112,7 +113,7 @@ func (w *warningSet) sorted() []string {
 	for reason, g := range w.waits {
 		others := ""
 		if g.count > 1 {
-			others = fmt.Sprintf(" and %d other partitions", g.count-1)
+			others = " and " + site.Count(g.count-1, "other partition")
 		}
 		w.texts[fmt.Sprintf("the copy of %s/%d%s waits: %s", g.first.Topic, g.first.Number, others, reason)] = true
 	}

@@ -162,4 +162,7 @@ func addLag(t *mirror.PromotedTopic, s copier.Standing) {
 	if lag, checked := s.Lag(); lag >= 0 && t.Forced {
 		t.LagRecords, t.LagKnownMs = lag, checked.UnixMilli()
 	}
+	if t.LagRecords == 0 && !slices.ContainsFunc(s.Partitions, func(p copier.PartitionStanding) bool { return !p.CaughtUp() }) {
+		t.LagKnownMs = 0 // this request has seen that nothing is missing, so there is no age
+	}
 }

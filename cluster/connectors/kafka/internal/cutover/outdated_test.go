@@ -106,7 +106,7 @@ func TestLastLook(t *testing.T) {
 	w.promote(mirror.Promote{EndReverse: true, Force: true})
 	w.Logs.Append("t", 0, sitetest.Words("slow")...)
 	w.Produce("t", 1, "back")
-	const missed = "1 offsets of t/0 were deleted here"
+	const missed = "1 offset of t/0 had been deleted here"
 	env := w.env()
 	warnings, err := LastLook(t.Context(), env)
 	sitetest.Must(t, err)

@@ -204,8 +204,8 @@ func (p *promotion) noteMissed(s copier.Standing) {
 		missed += part.Missed
 	}
 	if missed > 0 {
-		p.warnings = append(p.warnings, fmt.Sprintf("topic %s lacks %d offsets that the other cluster had deleted before they were copied",
-			s.Topic.Name, missed))
+		p.warnings = append(p.warnings, fmt.Sprintf("topic %s lacks %s that the other cluster had deleted before the copy",
+			s.Topic.Name, site.Count(missed, "offset")))
 	}
 }
 
@@ -333,7 +333,7 @@ func (p *promotion) promoteAll(ctx context.Context, wanted func(mirror.Topic) mi
 		}
 	}
 	if len(failures) > 0 {
-		return result, fault.New(fault.ConditionFailed, "it has failed for %d of %d topics: %s", len(failures), len(p.topics),
+		return result, fault.New(fault.ConditionFailed, "it has failed for %d of %s: %s", len(failures), site.Count(len(p.topics), "topic"),
 			joined(failures, "; ")).WithHint("repeat the command")
 	}
 	return result, nil

@@ -315,6 +315,13 @@ func TestForce(t *testing.T) {
 	}
 }
 
+// Goal: a forced promotion gives no age for a lag that it has just seen to be zero. Method: an idle topic.
+func TestForcedWithoutLag(t *testing.T) {
+	if got := newWorld(t).promote(mirror.Promote{Force: true}).Topics[0]; !got.Forced || got.LagRecords != 0 || got.LagKnownMs != 0 {
+		t.Errorf("got %+v", got)
+	}
+}
+
 // Goal: the way back begins only at the cut, survives a repeated promotion, and ends only when it is complete.
 // Method: a topic is promoted, reversed later, written to and moved back; another has a forgotten producer.
 func TestReverseAndBack(t *testing.T) {

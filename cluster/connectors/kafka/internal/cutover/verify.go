@@ -164,7 +164,8 @@ func (p *verifiedPartition) compare(ctx context.Context, env *site.Env, source *
 	}
 	if c.erased > 0 {
 		p.differences = append(p.differences, fmt.Sprintf("partition %d, offset %d: only the other cluster has a record, but its batch was "+
-			"copied, so it seems to have been erased here (%d such records); if so, erase it there too", p.number, c.firstErased, c.erased))
+			"copied, so it seems to have been erased here (%s); if so, erase it there too", p.number, c.firstErased,
+			site.Count(c.erased, "such record")))
 	}
 	for _, offset := range c.undecided {
 		p.doubts = append(p.doubts, fmt.Sprintf("partition %d, offset %d: only one cluster has the record, but its key may have been "+
@@ -201,7 +202,8 @@ func sumUp(t mirror.Topic, parts []verifiedPartition, source site.Topic) mirror.
 		}
 	}
 	if len(source.Partitions) > t.Partitions {
-		doubts = append(doubts, fmt.Sprintf("it has %d partitions in the other cluster, and %d here", len(source.Partitions), t.Partitions))
+		doubts = append(doubts, fmt.Sprintf("it has %s in the other cluster, and %d here", site.Count(len(source.Partitions), "partition"),
+			t.Partitions))
 	}
 	if v.Records == 0 && v.Behind+v.Expired > 0 {
 		doubts = append(doubts, "no record is in both clusters")

@@ -111,7 +111,7 @@ func TestWatchFindsLeftovers(t *testing.T) {
 		t.Fatalf("the warnings are %q", warnings)
 	}
 	w.Logs.Append("t", 0, sitetest.Words("slow producer")...)
-	expect(t, w.awaitLook(part), "2 offsets here that are not copied back", "partition 0 from offset 5")
+	expect(t, w.awaitLook(part), "2 offsets here not copied back", "partition 0 from offset 5")
 	restarted := NewWatch(w.env())
 	sitetest.Run(t, restarted)
 	expect(t, w.awaitLook(restarted), "not copied back", "partition 0 from offset 4") // it reads the marker together with the records
@@ -152,7 +152,7 @@ func TestFirstLook(t *testing.T) {
 		gone, mirrored bool
 		warning        string
 	}{
-		"it responds":           {false, false, "1 offsets beyond the cut"},
+		"it responds":           {false, false, "1 offset beyond the cut"},
 		"it is gone":            {true, false, "does not respond"},
 		"one topic is mirrored": {true, true, "records beyond the cut of t is unknown"},
 	} {

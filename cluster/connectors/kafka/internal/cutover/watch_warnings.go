@@ -79,8 +79,8 @@ func writtenWarning(t mirror.Topic, total int64, places []string, grew time.Time
 	if !grew.IsZero() {
 		cause += ", last at " + grew.UTC().Format(time.RFC3339)
 	}
-	return fmt.Sprintf("topic %s has %d offsets beyond the cut in the other cluster, which are not here (%s): %s. Move a forgotten "+
-		"producer here, and save those records (%s)", t.Name, total, joined(places, ", "), cause, beyondTheCut)
+	return fmt.Sprintf("topic %s has %s beyond the cut in the other cluster, which this one lacks (%s): %s. Move a forgotten "+
+		"producer here, and save those records (%s)", t.Name, site.Count(total, "offset"), joined(places, ", "), cause, beyondTheCut)
 }
 
 // leftoverWarning returns at most one.
@@ -95,9 +95,9 @@ func leftoverWarning(t mirror.Topic, all []reverse.Leftover) []string {
 	if total == 0 || isReversed(t) {
 		return nil
 	}
-	return []string{fmt.Sprintf("topic %s has %d offsets here that are not copied back, because its way back has ended (%s). If its clients "+
+	return []string{fmt.Sprintf("topic %s has %s here not copied back, because its way back has ended (%s). If its clients "+
 		"have moved back, a producer was forgotten: move it too, and save those records (%s). If they stay here, nothing is wrong",
-		t.Name, total, joined(places, ", "), beyondTheCut)}
+		t.Name, site.Count(total, "offset"), joined(places, ", "), beyondTheCut)}
 }
 
 // Advice says what to do about an unreachable cluster when all topics are promoted. It is "" while one is mirrored.

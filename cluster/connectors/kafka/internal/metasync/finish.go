@@ -64,7 +64,7 @@ func (p *pass) finish(ctx context.Context) error {
 
 func joinFirst(lines []string) string {
 	if more := len(lines) - namesInWarning; more > 0 {
-		lines = append(lines[:namesInWarning], fmt.Sprintf("%d more are not shown", more))
+		lines = append(lines[:namesInWarning], fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(lines, ". Also, ")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/permit"
 )
@@ -132,7 +133,7 @@ func (is issues) findings() []mirror.Finding {
 			if i.kind == "" {
 				f.Subject = "the other cluster"
 			} else if n == namesInPlan {
-				f.Subject = fmt.Sprintf("%d more %ss", len(names)-n, i.kind)
+				f.Subject = site.Count(len(names)-n, "more "+i.kind)
 			}
 			*list = append(*list, f)
 		}

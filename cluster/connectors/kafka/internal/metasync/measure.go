@@ -132,7 +132,8 @@ func (p *pass) takeSamples(ctx context.Context, samples []sample) {
 	}
 	if skipped > 0 {
 		p.issues.addGeneral(issue{
-			what:   fmt.Sprintf("no record of %d partitions was read within %v, so their ACLs and formats are not checked", skipped, sampleTime),
+			what: fmt.Sprintf("no record of %s was read within %v, so ACLs and formats are not checked there",
+				site.Count(skipped, "partition"), sampleTime),
 			remedy: "`millstream mirror status` names the topics that cannot be copied",
 		})
 	}

@@ -67,7 +67,9 @@ func (p *partition) locate(listing site.Listing) trouble {
 		return stopped("came from the cluster %q, but bootstrap.servers leads to %q: correct it", origin.Cluster, listing.ClusterID)
 	case there.Missing() || there.Replaces(origin.Topic):
 		p.mappable = false
-		return broken("has been deleted in the other cluster")
+		t := broken("has been deleted in the other cluster")
+		t.ofTopic = true
+		return t
 	case there.Err != nil:
 		return waiting("cannot be found in the other cluster: %v", there.Err)
 	case int(p.Number) >= len(there.Partitions):

@@ -267,9 +267,9 @@ func (s *pass) account(group string, o groupOffset) {
 		s.changes = append(s.changes, nextVersion(o.key, s.stored[o.key], groupNote{o.of.ID.String(), o.now}))
 	}
 	if o.now.Repeats > 0 {
-		s.round.warnings = append(s.round.warnings, fmt.Sprintf("group %q would read up to %d records of %s/%d again in the other cluster, "+
+		s.round.warnings = append(s.round.warnings, fmt.Sprintf("group %q would read up to %s of %s/%d again in the other cluster, "+
 			"because records near its offset have been removed here: let it catch up before it moves back",
-			group, o.now.Repeats, o.of.Topic, o.of.Number))
+			group, site.Count(o.now.Repeats, "record"), o.of.Topic, o.of.Number))
 	}
 }
 

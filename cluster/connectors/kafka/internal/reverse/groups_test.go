@@ -95,7 +95,7 @@ func TestGroupAfterCompaction(t *testing.T) {
 	w.complete()
 	w.Logs.Remove("t", 0, 2)
 	w.commit("g", 6, "")
-	if w.expectGroup("g", 4, ""); !sitetest.Warns(w.part, `group "g"`, "up to 1 records") {
+	if w.expectGroup("g", 4, ""); !sitetest.Warns(w.part, `group "g"`, "up to 1 record of") {
 		t.Errorf("the warnings are %q", w.part.Warnings())
 	}
 	w.commit("g", 10, "")

@@ -154,7 +154,7 @@ func TestForeignWriteThatHasExpired(t *testing.T) {
 	sitetest.Must(t, cmp.Or(err, deleted.Error()))
 	for range 2 {
 		w.start()
-		w.warns("1 offsets of t/0 were deleted in the other cluster")
+		w.warns("1 offset of t/0 had been deleted in the other cluster")
 	}
 	if missing := w.missing(); !strings.Contains(missing, "deleted in the other cluster") {
 		t.Errorf("Finish misses %q", missing)

@@ -26,6 +26,8 @@ type trouble struct {
 	state  mirror.State // StateWaiting or StateStopped
 	reason string       // it follows the partition's name, and has the remedy unless it is final
 	final  bool         // no change of a setting lets the copy go on
+	// ofTopic means that all partitions of the topic have it, so that they share one text.
+	ofTopic bool
 }
 
 func waiting(format string, args ...any) trouble {

@@ -163,7 +163,7 @@ func TestLostRecords(t *testing.T) {
 		w.write("c")
 		w.complete()
 		lose(w)
-		w.warns("t/0 " + text)
+		w.warns(text)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 )
 
@@ -73,26 +74,39 @@ func (p *partition) obstacle() trouble {
 func (p *partition) trouble(mirrorName string) trouble {
 	t := p.obstacle()
 	if t.final {
-		t.reason += fmt.Sprintf(", so the copy back has stopped at offset %d. If its clients have moved back, or the way back is not "+
+		where := fmt.Sprintf(" at offset %d", p.Next)
+		if t.ofTopic {
+			where = ""
+		}
+		t.reason += fmt.Sprintf(", so the copy back has stopped%s. If its clients have moved back, or the way back is not "+
 			"needed, run `millstream mirror promote %s %s --end-reverse --force`; else see docs/mirrors.md#records-beyond-the-cut",
-			p.Next, mirrorName, p.Topic)
+			where, mirrorName, p.Topic)
 	}
 	if t = cmp.Or(t, p.failed); t.state != "" {
-		t.reason = fmt.Sprintf("%s/%d %s", p.Topic, p.Number, t.reason)
+		t.reason = p.named(t)
 	}
 	return t
+}
+
+// named puts the subject before the reason of a trouble.
+func (p *partition) named(t trouble) string {
+	if t.ofTopic {
+		return "topic " + p.Topic + " " + t.reason
+	}
+	return fmt.Sprintf("%s/%d %s", p.Topic, p.Number, t.reason)
 }
 
 // losses returns what the other cluster may lack, although the copy has gone past it.
 func (p *partition) losses() (all []string) {
 	if p.Missed > 0 {
-		all = append(all, fmt.Sprintf("%d offsets of %s/%d were deleted here before they were copied back, so the other cluster lacks "+
-			"their records: raise the topic's retention here, and delete records only when the way back has no lag", p.Missed, p.Topic, p.Number))
+		all = append(all, fmt.Sprintf("%s of %s/%d had been deleted here before the way back got there, so the other cluster lacks "+
+			"those records: raise the topic's retention here, and delete records only when the way back has no lag",
+			site.Count(p.Missed, "offset"), p.Topic, p.Number))
 	}
 	if p.Unproven > 0 {
-		all = append(all, fmt.Sprintf("%d offsets of %s/%d were deleted in the other cluster before the mirror could check that it had "+
-			"written them. If a producer still wrote there instead, its records are lost, and as many from here were not copied back: "+
-			"check that all producers have moved", p.Unproven, p.Topic, p.Number))
+		all = append(all, fmt.Sprintf("%s of %s/%d had been deleted in the other cluster before the mirror could check that it was "+
+			"the writer. If a producer still wrote there instead, its records are lost, and as many from here were not copied back: "+
+			"check that all producers have moved", site.Count(p.Unproven, "offset"), p.Topic, p.Number))
 	}
 	if p.Tombstones {
 		all = append(all, fmt.Sprintf("the way back of %s/%d has lagged for longer than delete.retention.ms, so the other cluster may keep "+
@@ -127,5 +141,5 @@ func few(lines []string) []string {
 	if len(lines) <= maxWarnings {
 		return lines
 	}
-	return append(lines[:maxWarnings], fmt.Sprintf("the way back has %d more problems", len(lines)-maxWarnings))
+	return append(lines[:maxWarnings], "the way back has "+site.Count(len(lines)-maxWarnings, "more problem"))
 }

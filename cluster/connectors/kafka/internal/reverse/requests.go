@@ -78,10 +78,10 @@ func examined(ctx context.Context, env *site.Env, topics []mirror.Topic) (parts 
 func Possible(ctx context.Context, env *site.Env, topics []mirror.Topic, force bool) (obstacles []string) {
 	for _, p := range examined(ctx, env, topics) {
 		if t := p.obstacle(); t.state != "" {
-			obstacles = append(obstacles, fmt.Sprintf("%s/%d %s", p.Topic, p.Number, t.reason))
+			obstacles = slices.Compact(append(obstacles, p.named(t)))
 		} else if p.Missed > 0 && !force {
-			obstacles = append(obstacles, fmt.Sprintf("%d offsets of %s/%d after the cut have been deleted here: to copy the rest, add --force",
-				p.Missed, p.Topic, p.Number))
+			obstacles = append(obstacles, fmt.Sprintf("%s of %s/%d after the cut had been deleted here: to copy the rest, add --force",
+				site.Count(p.Missed, "offset"), p.Topic, p.Number))
 		}
 	}
 	return obstacles
@@ -129,7 +129,7 @@ func (p *partition) incompleteness(readErr error) trouble {
 	case readErr != nil:
 		return unreadableHere(readErr)
 	case p.lag() > 0:
-		return waiting("has %d offsets that are not copied back yet", p.lag())
+		return waiting("has %s not copied back yet", site.Count(p.lag(), "offset"))
 	}
 	return trouble{}
 }
