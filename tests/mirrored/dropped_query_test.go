@@ -46,7 +46,10 @@ func TestDroppedQuery(t *testing.T) {
 	topic := standby.repartitionTopic()
 	main.ok(main.sql("DROP TABLE totals;"))
 	standby.awaitHealthy(topic)
-	standby.promoteAll(false)
+	warnings := standby.result(standby.mirrors().Promote(standby.ctx, operator, "old", mirror.Promote{})).Promoted.Warnings
+	if len(warnings) != 1 || !strings.Contains(warnings[0], "its SQL query or application is gone") {
+		t.Errorf("the promotion warns: %q", warnings)
+	}
 	standby.rejects(resumeAll+declareOrders+createTotals, "has no offsets from there")
 }
 

@@ -2,7 +2,9 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/cutover"
@@ -76,9 +78,11 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) ([]str
 	ctx, cancel := context.WithTimeout(ctx, cutover.ForcedTimeout+cutover.LastLookTime)
 	defer cancel()
 	defer m.connectBriefly(ctx, env)()
+	committed, undecided, groupsErr := metasync.LateGroups(ctx, env) // first, since a silent cluster takes all the time
 	warnings, err := cutover.LastLook(ctx, env)
+	warnings = slices.Concat(warnings, committed, undecided)
 	redactAll(warnings)
-	return warnings, redacted(err)
+	return warnings, redacted(errors.Join(err, groupsErr))
 }
 
 // connectBriefly leaves env without a client if the other cluster does not respond at once. The result ends the client.

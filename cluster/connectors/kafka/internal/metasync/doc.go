@@ -2,6 +2,7 @@
 //
 //	each refresh: topics → their settings and partitions → groups' offsets → ACLs, quotas and users
 //	promotion:    topics → their settings and partitions → groups' offsets (Finish)
+//	afterwards:   the first commits of groups that may have started before their copy (late_watch.go)
 //
 // Each step reads both clusters, lets a pure function compare them, and writes the difference. What it cannot carry over becomes an
 // issue: a warning of the task, a finding of the dry run, or the error of Finish.

@@ -19,7 +19,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
-	"github.com/millstream-io/millstream/topology/task"
 )
 
 // droppedTime is how long a topic must be gone, so that a deletion of many topics reaches others too.
@@ -82,7 +81,7 @@ func (p *pass) ofDroppedQueries(ctx context.Context, topics []mirror.Topic) (dro
 		if there[i].err != nil || len(there[i].offsets) > 0 {
 			continue
 		}
-		isQuery := slices.ContainsFunc(here.Offsets, func(o mirror.GroupOffset) bool { return o.Copied && task.IsOwnNote(o.Metadata) })
+		isQuery := isOfTasks(here)
 		for _, t := range byGroup[names[i]] {
 			if isQuery || p.isUnwritten(ctx, t) {
 				dropped = append(dropped, t)

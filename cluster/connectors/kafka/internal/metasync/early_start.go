@@ -124,15 +124,15 @@ func (g *groupPass) checkFirstCopies(ctx context.Context, copies []mirror.GroupC
 	}
 }
 
-// rememberCopies follows run. It forgets the topics that are no longer mirrored, and the groups that the other cluster no longer has.
+// rememberCopies follows run. It forgets the topics that are deleted, and the unsuspected groups that the other cluster no longer has.
 func (g *groupPass) rememberCopies(ctx context.Context) error {
-	mirrored := topicMarks{}
+	exists := topicMarks{}
 	for _, t := range g.env.Target.Logs.Topics() {
-		mirrored[topicMark(t.ID)] = t.Mirrored()
+		exists[topicMark(t.ID)] = true
 	}
 	notes := map[string]string{}
 	for name, marks := range g.copiedTopics {
-		maps.DeleteFunc(marks, func(mark string, _ bool) bool { return !mirrored[strings.TrimLeft(mark, earlyPrefix+latePrefix)] })
+		maps.DeleteFunc(marks, func(mark string, _ bool) bool { return !exists[strings.TrimLeft(mark, earlyPrefix+latePrefix)] })
 		if key := groupKey(name); len(marks) > 0 || g.memory.has(key) {
 			notes[key] = strings.Join(slices.Sorted(maps.Keys(marks)), " ")
 		}
@@ -140,5 +140,5 @@ func (g *groupPass) rememberCopies(ctx context.Context) error {
 	if err := g.memory.set(ctx, notes); err != nil || g.listed == nil {
 		return err
 	}
-	return g.memory.keepOnly(ctx, prefixGroup, func(key string) bool { return g.listed[key] })
+	return g.memory.keepOnly(ctx, prefixGroup, func(key string) bool { return g.listed[key] || hasSuspicion(g.memory.note(key)) })
 }

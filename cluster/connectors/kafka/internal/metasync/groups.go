@@ -185,7 +185,9 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 			}
 			g.issues.add(i, there.name)
 		}
-		if g.hasDeletedCopies(there, here) {
+		if deleted := g.hasDeletedCopies(there, here); deleted && len(there.offsets) == 0 && isOfTasks(here) {
+			g.issues.add(droppedCopies, there.name)
+		} else if deleted {
 			g.issues.add(deletedCopies, there.name)
 		}
 		switch {

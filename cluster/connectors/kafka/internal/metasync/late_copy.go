@@ -6,7 +6,7 @@ package metasync
 //	the log here ends at 20, and the group's first copy is 5     the topic is stored as late
 //	the group reaches 20 there                                   no longer late: an early consumer would only repeat records
 //	it commits here while late, and nobody has joined it         a warning for an hour
-//	it is late at the promotion, and nobody joins it there       the promotion names it
+//	it is late at the promotion, and nobody joins it there       the promotion names it, and late_watch.go takes over
 //
 // Those ends are kept only in memory. When they are lost, the present ones take their place, which are at least as high.
 
@@ -82,7 +82,8 @@ func (g *groupPass) checkLate(ctx context.Context, there sourceGroup, here mirro
 		if !l.used[mark] && slices.ContainsFunc(here.Offsets, isOwn) {
 			l.used[mark], l.committed = true, now
 		}
-		if l.unknown[stored] && !l.used[mark] && g.readEnds(ctx, there, mark, l.ends) {
+		hasEnds := slices.ContainsFunc(slices.Collect(maps.Keys(l.ends)), func(p partition) bool { return g.marks[p.topic] == mark })
+		if (l.unknown[stored] || !hasEnds) && !l.used[mark] && g.readEnds(ctx, there, mark, l.ends) {
 			delete(l.unknown, stored)
 		}
 		isOver := l.used[mark] && now.Sub(l.committed) >= lateShown

@@ -3,7 +3,6 @@ package metasync
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -38,14 +37,16 @@ var startGuessed = issue{
 		"after an hour",
 }
 
-// refresher implements site.Part. All fields but status belong to the goroutine of Run.
+// refresher implements site.Part. All fields but status and late belong to the goroutine of Run.
 type refresher struct {
 	env    *site.Env
 	memory *memory
 	starts *copier.Starts
 	status atomic.Pointer[status]
+	late   atomic.Pointer[[]string] // the warnings about the groups of promoted topics
 
 	groups          groupMemory
+	committed       map[string]time.Time // see lateWatch
 	renewed, probed time.Time
 	groupsHidden    bool
 	wasFinished     bool // all topics were promoted when the previous refresh began
@@ -63,7 +64,8 @@ type status struct {
 // New returns the part that refreshes topics, groups, ACLs and quotas. Only one task of a mirror may run it.
 func New(env *site.Env) site.Part {
 	r := &refresher{env: env, memory: newMemory(env), starts: copier.NewStarts(env), renewed: env.Task.Now()}
-	r.wasFinished = r.finished()
+	r.wasFinished, r.committed = r.finished(), map[string]time.Time{}
+	r.late.Store(new([]string))
 	r.status.Store(&status{pending: true})
 	return r
 }
@@ -91,7 +93,7 @@ func (r *refresher) finished() bool {
 }
 
 func (r *refresher) refresh(ctx context.Context, p *pass) error {
-	if err := r.rememberPromotions(ctx); err != nil {
+	if err := r.watchPromoted(ctx); err != nil {
 		return err
 	}
 	// ACLs and quotas get one more refresh after the last promotion. Later changes there, as the cluster is taken apart, stay there.
@@ -147,15 +149,32 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 	return nil
 }
 
-// rememberPromotions needs no other cluster, which may be lost.
-func (r *refresher) rememberPromotions(ctx context.Context) error {
-	notes := map[string]string{}
-	for _, t := range r.env.Target.Logs.Topics() {
-		if !t.Mirrored() {
-			notes[prefixTopic+t.Name] = promotedNote(t.Origin.Topic)
-		}
+// watchPromoted needs no other cluster, which may be lost.
+func (r *refresher) watchPromoted(ctx context.Context) error {
+	w, err := promotedWatch(ctx, r.env, r.memory)
+	if err != nil {
+		return err
 	}
-	return r.memory.set(ctx, notes)
+	w.late, w.committed = r.groups.late, r.committed
+	unread, err := w.run(ctx)
+	if err != nil || ctx.Err() != nil || isRetriable(unread) { // while a coordinator moves, the last warnings stay
+		return err
+	}
+	warnings := limited(w.issues.lines(everyIssue))
+	if unread != nil {
+		warnings = append(warnings, uncheckedCommits(unread).Error())
+	}
+	r.logNew(*r.late.Swap(&warnings), warnings)
+	return nil
+}
+
+// watchMirrored follows a group pass, which has already warned of groups that cannot be read.
+func (r *refresher) watchMirrored(ctx context.Context, g *groupPass) error {
+	w := lateWatch{env: r.env, memory: r.memory, topics: slices.Collect(maps.Values(g.followed)), examined: g.copiedTopics}
+	w.committed = r.committed
+	_, err := w.run(ctx)
+	maps.Copy(g.issues, w.issues)
+	return err
 }
 
 // copyGroups returns the topics whose groups need no retry.
@@ -167,6 +186,9 @@ func (r *refresher) copyGroups(ctx context.Context, p *pass) ([]mirror.Topic, er
 		return nil, err
 	}
 	if err := g.rememberCopies(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.watchMirrored(ctx, &g); err != nil {
 		return nil, err
 	}
 	if r.groups = g.after; g.renew {
@@ -216,23 +238,28 @@ func limited(warnings []string) []string {
 	if len(warnings) <= most {
 		return warnings
 	}
-	return append(warnings[:most], fmt.Sprintf("%d more warnings about topics, groups, ACLs and quotas are not shown", len(warnings)-most))
+	return append(warnings[:most], "not shown: "+site.Count(len(warnings)-most, "more warning")+" about topics, groups, ACLs and quotas")
 }
 
 func (r *refresher) publish(ctx context.Context, s *status) {
 	if ctx.Err() != nil { // the failures are those of the stop
 		return
 	}
-	before := r.status.Swap(s)
-	for _, w := range s.warnings {
-		if !slices.Contains(before.warnings, w) {
+	r.logNew(r.status.Swap(s).warnings, s.warnings)
+}
+
+func (r *refresher) logNew(before, warnings []string) {
+	for _, w := range warnings {
+		if !slices.Contains(before, w) {
 			r.env.Task.Logger.Warn("mirror cannot copy everything", "err", site.Redact(w))
 		}
 	}
 }
 
 // Warnings implements site.Part.
-func (r *refresher) Warnings() []string { return slices.Clone(r.status.Load().warnings) }
+func (r *refresher) Warnings() []string {
+	return slices.Concat(*r.late.Load(), r.status.Load().warnings)
+}
 
 // Report implements site.Part.
 func (r *refresher) Report(progress *mirror.Progress) {

@@ -31,6 +31,10 @@ var (
 		kind: kindGroup, what: "the other cluster has deleted offsets of it, or they have expired, and their last copies stay here",
 		remedy: "if it is meant to begin anew, " + deleteCopies, quiet: true,
 	}
+	droppedCopies = issue{
+		kind: kindGroup, what: "its SQL query or application is gone in the other cluster, and its last copied offsets stay here",
+		remedy: "if it was dropped on purpose, nothing is wrong, and `millstream group delete GROUP` removes them", quiet: true,
+	}
 	keptCopies = issue{
 		kind: kindGroup, what: "it is in use here, and also has copied offsets that no longer follow the other cluster",
 		remedy: "check them with `millstream group lag GROUP`", quiet: true,
@@ -111,7 +115,7 @@ func DoubtfulGroups(ctx context.Context, env *site.Env, topics []mirror.Topic) [
 		g.followed[t.Name] = t
 	}
 	g.strays(ctx, nil)
-	return limited(g.lines(func(issue) bool { return true }))
+	return limited(g.lines(everyIssue))
 }
 
 // checkUnselectedTopics is for a promotion. The status shows those topics as stopped.

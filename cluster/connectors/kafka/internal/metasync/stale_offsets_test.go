@@ -47,6 +47,9 @@ func TestUnselectedCopies(t *testing.T) {
 
 	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 3})
 	w.refresh()
+	w.warns("group g: it has committed in topic a") // it was copied behind the end, and nobody has joined it
+	w.here.group("g").Joined = true
+	w.refresh()
 	w.healthy()
 	w.blocks(env, "<nil>")
 

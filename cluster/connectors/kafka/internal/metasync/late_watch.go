@@ -1,0 +1,294 @@
+package metasync
+
+// A consumer that has started early may commit for the first time when its group is no longer copied: after the promotion, or after the
+// other cluster has deleted the group. The marks of late_copy.go and early_start.go therefore outlast both, and are watched here without
+// the other cluster. The commit replaces the copied offset, which is the remedy, so that is stored beside the mark:
+//
+//	orders is late for the group, whose copy is 5      "0=5" is stored
+//	orders is promoted at 20                           the mark stays; the copy 20 would end it, since nothing could be skipped
+//	the group commits, and nobody has joined it        a warning for an hour, which names offset 5
+//	the mirror is removed before that commit           the removal names the group
+//
+// A promotion cannot store a mark for a first copy that it makes itself. So the first look after it reviews all groups here, and marks
+// those with an offset that no refresh has recorded. If a commit has replaced that offset already, only the other cluster can tell the
+// group from a new one, so the review is repeated until it responds.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// reviewTimeout is how long a review waits for the other cluster.
+const reviewTimeout = 3 * time.Second
+
+var uncommitted = issue{
+	kind: kindGroup, what: "it has yet to commit here, and may have been copied after later records, which nothing watches from now on",
+	remedy: "a consumer that does not join it, such as Flink, and was started here before `millstream group lag GROUP` showed offsets may " +
+		"have skipped records: stop it before it commits, and start it without a checkpoint of that run; otherwise nothing is wrong",
+}
+
+// reviewKey exists from a topic's promotion until its groups have been reviewed.
+func reviewKey(mark string) string { return prefixLate + mark }
+
+// copiesKey has the last copied offsets of a marked group in one topic.
+func copiesKey(mark, group string) string { return prefixLate + mark + "/" + digest(group) }
+
+func isSuspicion(mark string) bool {
+	return strings.HasPrefix(mark, latePrefix) || strings.HasPrefix(mark, earlyPrefix)
+}
+
+// hasSuspicion reports whether the note of a group has an early start or a late copy.
+func hasSuspicion(note string) bool { return strings.ContainsAny(note, earlyPrefix+latePrefix) }
+
+// lateWatch is one look at the marked groups of some topics.
+type lateWatch struct {
+	env    *site.Env
+	memory *memory
+	topics []mirror.Topic
+	// late is that of the last group pass. examined has the groups that it has warned of itself. Both may be nil.
+	late     map[string]*lateGroup
+	examined map[string]topicMarks
+	// committed has the time at which each copiesKey was first seen with a commit. It outlasts the look.
+	committed map[string]time.Time
+
+	issues    issues
+	undecided []string // the marked groups that have not committed
+
+	byName     map[string]mirror.Topic
+	marks      map[string]string // the topicMark of each topic
+	unreviewed map[string]bool   // by topic
+	unanswered bool              // the review has to be repeated
+	notes      map[string]string // to store
+	kept       map[string]bool   // the copiesKeys that are still needed
+}
+
+// run returns an error of reading the groups here apart from one of storing.
+func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
+	w.issues, w.notes, w.kept = issues{}, map[string]string{}, map[string]bool{}
+	w.byName, w.marks, w.unreviewed = map[string]mirror.Topic{}, map[string]string{}, map[string]bool{}
+	watched := topicMarks{}
+	for _, t := range w.topics {
+		mark := topicMark(t.ID)
+		if w.byName[t.Name], w.marks[t.Name], watched[mark] = t, mark, true; !t.Mirrored() && w.memory.has(reviewKey(mark)) {
+			w.unreviewed[t.Name] = true
+		}
+	}
+	marked := map[string]bool{}
+	for _, key := range w.memory.keys(prefixGroup) {
+		if slices.ContainsFunc(strings.Fields(w.memory.note(key)), func(m string) bool { return isSuspicion(m) && watched[m[1:]] }) {
+			marked[key] = true
+		}
+	}
+	if len(marked)+len(w.unreviewed) > 0 {
+		unread = w.readGroups(ctx, marked)
+	}
+	if err := w.memory.set(ctx, w.notes); err != nil || unread != nil {
+		return unread, err
+	}
+	return nil, w.memory.keepOnly(ctx, prefixLate, func(key string) bool {
+		mark, _, ofGroup := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
+		return !watched[mark] || w.kept[key] || !ofGroup && w.unanswered
+	})
+}
+
+// readGroups looks at the groups whose groupKey is marked, or in a review at all.
+func (w *lateWatch) readGroups(ctx context.Context, marked map[string]bool) error {
+	names, unread := w.env.Target.Groups.List(ctx)
+	names = slices.DeleteFunc(names, func(name string) bool { return len(w.unreviewed) == 0 && !marked[groupKey(name)] })
+	for some := range slices.Chunk(names, groupsInStep) {
+		groups := w.env.Target.Groups.Describe(ctx, some)
+		there := w.readThere(ctx, groups)
+		for _, here := range groups {
+			delete(marked, groupKey(here.Name))
+			if unread = cmp.Or(unread, here.Err); here.Err == nil && !here.Share {
+				w.check(here, there[here.Name])
+			}
+		}
+	}
+	if unread == nil {
+		w.settleAbsent(marked)
+	}
+	return unread
+}
+
+// settleAbsent takes the keys of marked groups that do not exist here. Such a group is copied anew while its topic is mirrored. After the
+// promotion its marks stay, because the commit of an early consumer brings it back.
+func (w *lateWatch) settleAbsent(keys map[string]bool) {
+	isMirrored := topicMarks{}
+	for _, t := range w.topics {
+		isMirrored[w.marks[t.Name]] = t.Mirrored()
+	}
+	for key := range keys {
+		marks := slices.DeleteFunc(strings.Fields(w.memory.note(key)), func(m string) bool { return isSuspicion(m) && isMirrored[m[1:]] })
+		w.notes[key] = strings.Join(marks, " ")
+		for _, m := range marks {
+			if isSuspicion(m) {
+				w.kept[prefixLate+m[1:]+"/"+strings.TrimPrefix(key, prefixGroup)] = true
+			}
+		}
+	}
+}
+
+func (w *lateWatch) storedMarks(group string) topicMarks {
+	marks := topicMarks{}
+	for mark := range strings.FieldsSeq(w.memory.note(groupKey(group))) {
+		marks[mark] = true
+	}
+	return marks
+}
+
+// readThere returns the other cluster's offsets of the groups whose commits here may have replaced a copy that the promotion has made.
+func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[string]map[partition]committed {
+	var asked []sourceGroup
+	for _, g := range groups {
+		marks := w.storedMarks(g.Name)
+		isReplaced := func(o mirror.GroupOffset) bool {
+			mark := w.marks[o.Topic]
+			return w.unreviewed[o.Topic] && !o.Copied && (o.Early || !marks[mark] || marks[latePrefix+mark])
+		}
+		if !g.Joined && !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
+			asked = append(asked, sourceGroup{name: g.Name, err: site.ErrOmitted})
+		}
+	}
+	if len(asked) > 0 && w.env.Source != nil && !w.unanswered {
+		ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+		defer cancel()
+		readOffsets(ctx, w.env.Source, asked, w.byName, false)
+	}
+	all := map[string]map[partition]committed{}
+	for _, g := range asked {
+		all[g.name], w.unanswered = g.offsets, w.unanswered || g.err != nil && !isDenied(g.err)
+	}
+	return all
+}
+
+// check decides about each of a group's topics.
+func (w *lateWatch) check(here mirror.Group, there map[partition]committed) {
+	marks, offsets := w.storedMarks(here.Name), map[string][]mirror.GroupOffset{}
+	before := maps.Clone(marks)
+	for _, o := range here.Offsets {
+		offsets[o.Topic] = append(offsets[o.Topic], o)
+	}
+	isUndecided := false
+	for _, t := range w.topics {
+		mark := w.marks[t.Name]
+		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && (!w.unreviewed[t.Name] || len(offsets[t.Name]) == 0) {
+			continue
+		}
+		key := copiesKey(mark, here.Name)
+		s := suspect{
+			topic: t, late: marks[latePrefix+mark], early: marks[earlyPrefix+mark], copies: parseCopies(w.memory.note(key)),
+		}
+		if s.observe(offsets[t.Name]); w.unreviewed[t.Name] {
+			s.review(offsets[t.Name], marks[mark], there)
+		}
+		if s.late || s.early {
+			marks[mark] = marks[mark] || w.unreviewed[t.Name] // a repeated review does not find it again
+			w.judge(here, key, &s)
+		}
+		if marks[latePrefix+mark], marks[earlyPrefix+mark] = s.late, s.early; s.late || s.early {
+			w.notes[key], w.kept[key], isUndecided = s.copies.String(), true, isUndecided || !s.used && len(offsets[t.Name]) > 0
+		} else {
+			delete(w.committed, key)
+		}
+	}
+	if maps.DeleteFunc(marks, func(_ string, has bool) bool { return !has }); !maps.Equal(marks, before) {
+		w.notes[groupKey(here.Name)] = strings.Join(slices.Sorted(maps.Keys(marks)), " ")
+	}
+	if isUndecided && !isOfTasks(here) {
+		w.undecided = append(w.undecided, here.Name)
+	}
+}
+
+// isOfTasks reports whether a group's copies are those of an application or a query, which never begins by auto.offset.reset unnoticed.
+func isOfTasks(g mirror.Group) bool {
+	return slices.ContainsFunc(g.Offsets, func(o mirror.GroupOffset) bool { return o.Copied && task.IsOwnNote(o.Metadata) })
+}
+
+// judge warns of a suspect, or ends the suspicion.
+func (w *lateWatch) judge(here mirror.Group, key string, s *suspect) {
+	if s.topic.Mirrored() && w.examined[here.Name] != nil {
+		return
+	}
+	now := w.env.Task.Now()
+	if !s.used {
+		delete(w.committed, key)
+	} else if w.committed[key].IsZero() {
+		w.committed[key] = now
+	}
+	var ends map[partition]record.Offset
+	if l := w.late[here.Name]; l != nil && !l.unknown[latePrefix+w.marks[s.topic.Name]] {
+		ends = l.ends
+	}
+	switch beginsAnew := s.early && !w.env.HasGroup(here.Name); { // the remedy of startedEarly
+	case here.Reserved || beginsAnew && !s.topic.Mirrored() || s.used && now.Sub(w.committed[key]) >= lateShown:
+		s.late, s.early = false, false
+	case beginsAnew:
+	case !s.early && (here.Joined || s.isHarmless(ends)):
+		s.late = false
+	case s.used:
+		w.issues.add(s.warning(), here.Name)
+	}
+}
+
+// promotedWatch returns the look at the promoted topics. It first stores those that are new, which needs no other cluster.
+func promotedWatch(ctx context.Context, env *site.Env, m *memory) (*lateWatch, error) {
+	w, notes := &lateWatch{env: env, memory: m, committed: map[string]time.Time{}}, map[string]string{}
+	own := topicMarks{}
+	for _, t := range env.Target.Logs.Topics() {
+		if own[topicMark(t.ID)] = true; t.Mirrored() {
+			continue
+		}
+		if m.note(prefixTopic+t.Name) == noteSelected { // a mirror that is added after the promotion has copied no group
+			notes[reviewKey(topicMark(t.ID))] = "due"
+		}
+		w.topics, notes[prefixTopic+t.Name] = append(w.topics, t), promotedNote(t.Origin.Topic)
+	}
+	if err := m.set(ctx, notes); err != nil {
+		return nil, err
+	}
+	return w, m.keepOnly(ctx, prefixLate, func(key string) bool {
+		mark, _, _ := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
+		return own[mark]
+	})
+}
+
+func uncheckedCommits(err error) error {
+	return fmt.Errorf("whether consumers have skipped records is unknown, because the groups here cannot be read: %w", err)
+}
+
+// LateGroups looks at the groups of the promoted topics once, for a mirror that cannot run or is about to be removed. It returns the
+// warnings of the status, and those about groups that have yet to commit. It stores nothing, and env.Source may be nil. With an error, some
+// may be missing.
+func LateGroups(ctx context.Context, env *site.Env) (committed, undecided []string, _ error) {
+	m := newMemory(env)
+	m.store = nil
+	w, err := promotedWatch(ctx, env, m)
+	if err != nil {
+		return nil, nil, err
+	}
+	unread, err := w.run(ctx)
+	if unread != nil {
+		err = uncheckedCommits(unread)
+	}
+	for some := range slices.Chunk(w.undecided, namesInWarning) {
+		found := issues{}
+		for _, name := range some {
+			found.add(uncommitted, name)
+		}
+		undecided = append(undecided, found.lines(everyIssue)...)
+	}
+	return w.issues.lines(everyIssue), limited(undecided), err
+}
+
+func everyIssue(issue) bool { return true }

@@ -1,0 +1,129 @@
+package metasync
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// copiesInWarning keeps a warning short enough for the node to show all of it.
+const copiesInWarning = 16
+
+// copies has a group's last copied offsets in one topic. Its text is "PARTITION=OFFSET PARTITION=OFFSET".
+type copies map[record.Partition]record.Offset
+
+// parseCopies leaves out what it cannot read, which only makes a remedy less exact.
+func parseCopies(note string) copies {
+	c := copies{}
+	for word := range strings.FieldsSeq(note) {
+		var n record.Partition
+		var offset record.Offset
+		if _, err := fmt.Sscanf(word, "%d=%d", &n, &offset); err == nil && n >= 0 && offset >= 0 {
+			c[n] = offset
+		}
+	}
+	return c
+}
+
+func (c copies) String() string {
+	var words []string
+	for _, n := range slices.Sorted(maps.Keys(c)) {
+		words = append(words, fmt.Sprintf("%d=%d", n, c[n]))
+	}
+	return strings.Join(words, " ")
+}
+
+// suspect is a group in one topic, whose consumer may have started before the copy. See late_watch.go.
+type suspect struct {
+	topic       mirror.Topic
+	late, early bool // its marks
+	used        bool // it has committed here
+	copies      copies
+}
+
+// observe takes the group's offsets here.
+func (s *suspect) observe(offsets []mirror.GroupOffset) {
+	for _, o := range offsets {
+		if s.used = s.used || !o.Copied; o.Copied && o.Offset >= 0 {
+			s.copies[o.Partition] = o.Offset
+		}
+	}
+}
+
+// review finds what the promotion may have copied. recorded means that a refresh has seen a copy in the topic. there may be nil.
+func (s *suspect) review(offsets []mirror.GroupOffset, recorded bool, there map[partition]committed) {
+	// The way back may have brought the commit there, and a forced promotion may have kept another log or older offsets.
+	isExact := !s.topic.Promotion.Reverse && !s.topic.Promotion.Forced
+	for _, o := range offsets {
+		original, hasOriginal := there[partition{o.Topic, o.Partition}]
+		if hasOriginal && !o.Copied && isExact {
+			s.copies[o.Partition] = original.offset
+		}
+		if o.Copied || hasOriginal {
+			s.late, s.early = s.late || !recorded, s.early || o.Early
+		}
+	}
+}
+
+// isHarmless reports whether the copies in a promoted topic had passed all that was here at the first one. ends has the partitions that
+// were late then, if that is still known; the cut is at least as high.
+func (s *suspect) isHarmless(ends map[partition]record.Offset) bool {
+	if s.topic.Mirrored() || len(s.copies) == 0 {
+		return false
+	}
+	limits := copies{}
+	for p, end := range ends {
+		if p.topic == s.topic.Name {
+			limits[p.number] = end
+		}
+	}
+	if len(limits) == 0 {
+		for n, end := range s.topic.Promotion.Cut {
+			if _, reads := s.copies[record.Partition(n)]; reads {
+				limits[record.Partition(n)] = end
+			}
+		}
+	}
+	for n, end := range limits {
+		if s.copies[n] < end {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *suspect) warning() issue {
+	cause := "its offsets may have been first copied when later records were already here, so a consumer that does not join it, such as " +
+		"Flink, and was started here before that may have skipped records"
+	harmless := "if its consumers were started from a checkpoint of the other cluster, or after `millstream group lag GROUP` showed the " +
+		"copied offsets, nothing is wrong; otherwise "
+	if s.early {
+		cause = "a consumer has found no offset here before the copy, so it began by auto.offset.reset, and may have skipped records"
+		harmless = ""
+	}
+	return issue{
+		kind: kindGroup, what: fmt.Sprintf("it has committed in topic %s, and %s", s.topic.Name, cause),
+		remedy: harmless + "stop its consumers, " + s.reset() + ", and start them without a checkpoint of that run; this warning ends " +
+			"after an hour",
+	}
+}
+
+// reset returns the commands that take the group back to its copies.
+func (s *suspect) reset() string {
+	command := func(where, to string) string {
+		return fmt.Sprintf("run `millstream group reset GROUP --topic %s%s %s --execute`", s.topic.Name, where, to)
+	}
+	switch numbers := slices.Sorted(maps.Keys(s.copies)); {
+	case len(numbers) == 0:
+		return command("", "--to-time TIME") + " with a time before they stopped in the other cluster"
+	case len(numbers) == 1:
+		return command(fmt.Sprint(":", numbers[0]), fmt.Sprint("--to-offset ", s.copies[numbers[0]]))
+	case len(numbers) <= copiesInWarning:
+		return command(":PARTITION", "--to-offset OFFSET") + " for each PARTITION=OFFSET of " + s.copies.String()
+	}
+	return command("", fmt.Sprint("--to-offset ", slices.Min(slices.Collect(maps.Values(s.copies))))) + ", which is the lowest of its copies"
+}
