@@ -169,7 +169,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		}
 	}
 	if _, named := written(c, "KAFKA_TOPIC"); b.dialect == syntax.Postgres && !named && existedBefore && old == nil {
-		b.remark("topic %s was there already: its records are the rows of %s, and DROP leaves them", s.Topic, called(s))
+		b.tellOfAdoptedTopic(s)
 	}
 	if old == nil {
 		b.warnOfCopies(c, s)
@@ -182,11 +182,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	if err := b.enterDeclared(c, s, old, owns); err != nil {
 		return err
 	}
-	next := b.draft.sources[fold(s.Name)]
-	b.warnOfExistingRows(old, next)
-	if old != nil && old.relabelled() {
-		return b.needOwnTopic(next)
-	}
+	b.warnOfExistingRows(old, b.draft.sources[fold(s.Name)])
 	return nil
 }
 

@@ -45,8 +45,7 @@ func (w world) in(session pgcatalog.Session, text string) statements.Result {
 // two inputs, and then replace the plain view between them and the materialized one.
 func TestRenamedViewKeepsItsState(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
-		w.do(inPostgres + `CREATE SCHEMA s; CREATE TABLE s.a (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = 's.a', PARTITIONS = 1);
-			CREATE TABLE s.b (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = 's.b', PARTITIONS = 1);
+		w.do(inPostgres + `CREATE SCHEMA s; CREATE TABLE s.a (id int PRIMARY KEY); CREATE TABLE s.b (id int PRIMARY KEY);
 			INSERT INTO s.a VALUES (1), (2); INSERT INTO s.b VALUES (10);
 			CREATE VIEW s.plain AS SELECT a.id FROM s.a; CREATE MATERIALIZED VIEW s.m AS SELECT sum(id) AS n FROM s.plain`)
 		was := w.states("VIEW_S_M_1 RUNNING")[0]
@@ -219,5 +218,18 @@ func TestSnapshotKeepsWarnings(t *testing.T) {
 		w.has([]any{again.rows, again.header.Notes}, "[0]", "at the first read of this transaction")
 		_, err = read(strictly + "SELECT * FROM v")
 		w.hasState(err, "55000")
+	})
+}
+
+// Goal: the usual swap of two tables works, and warns of the topic. Method: run it, and replace the table afterwards. A new name that no
+// topic has is the control.
+func TestSwapOfTablesWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE t_new (id int PRIMARY KEY, n int);
+			INSERT INTO t VALUES (1, 1); INSERT INTO t_new VALUES (2, 2)`)
+		w.warns("ALTER TABLE t RENAME TO t_old", "warning", false)
+		w.has(w.do(inPostgres+"ALTER TABLE t_new RENAME TO t").Notes, "warning: t now has the rows of topic t_new", "KAFKA_TOPIC = 't_new'")
+		w.do(inPostgres + "CREATE OR REPLACE TABLE t (id int PRIMARY KEY, n int, m int); DROP TABLE t_old")
+		w.rows(inPostgres+"SELECT * FROM t", "[2,2,null]")
 	})
 }

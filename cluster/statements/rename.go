@@ -39,9 +39,7 @@ func (b *binder) rename(s *source, to syntax.Name) error {
 	}
 	b.step.change.detail = "renamed to " + name.full()
 	b.say("%s is now %s", s.called(), syntax.QuoteName(name.full()))
-	if next.statementWithTopic() != next.Statement {
-		b.remark("its topic is still %s; a script that declares it over that topic, as at a second site, needs KAFKA_TOPIC", s.Topic)
-	}
+	b.tellOfKeptTopic(next)
 	return nil
 }
 
@@ -64,7 +62,7 @@ func (b *binder) mayRename(s, next *source) error {
 			return err
 		}
 	}
-	return cmp.Or(b.needSchemaOfUser(name.Schema), b.checkName(next), b.needOwnTopic(next))
+	return cmp.Or(b.needSchemaOfUser(name.Schema), b.checkName(next))
 }
 
 // renamedIn returns a stored statement with another name for a source of the catalog. With own, it is the statement that defines it.

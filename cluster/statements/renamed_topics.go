@@ -8,8 +8,8 @@ package statements
 //	CREATE TABLE old (…) WITH (KAFKA_TOPIC = 'orders', PARTITIONS = 1)
 //	CREATE TABLE orders (…) WITH (KAFKA_TOPIC = 'orders-2', PARTITIONS = 1)
 //
-// Without it, that site gets a new topic or one with a numbered topic beside it, and warns (warnOfCopies). It could not notice that two
-// names were swapped, so this site refuses that (needOwnTopic).
+// Without it, that site gets a new topic (warnOfCopies), or after a swap of names the rows of another table. It cannot tell a swap from
+// an ordinary declaration, so both sites warn (tellOfKeptTopic, tellOfAdoptedTopic).
 
 import (
 	"fmt"
@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -58,20 +57,26 @@ func (s *source) statementWithTopic() string {
 	return s.Statement[:first] + with + ", " + s.Statement[first:]
 }
 
-// needOwnTopic refuses a renamed declaration whose statement would read another existing topic if it were run at a second site.
-func (b *binder) needOwnTopic(s *source) error {
-	name := s.fullName()
-	if s.Derived || s.View != nil || s.Topic == name || isBeside(s.Topic, name) || b.partitions(name) == 0 {
-		return nil
+// tellOfKeptTopic follows a RENAME. It warns if the new name is that of another topic.
+func (b *binder) tellOfKeptTopic(s *source) {
+	switch name := s.fullName(); {
+	case s.statementWithTopic() == s.Statement:
+	case b.may(access.Describe, topicNamed(name)) && b.partitions(name) > 0:
+		b.remark(warningPrefix+"%s now has the rows of topic %s, and not those of topic %s; a script that declares it, as at a second site, "+
+			"needs KAFKA_TOPIC = %s", syntax.QuoteName(name), s.Topic, name, syntax.QuoteString(s.Topic))
+	default:
+		b.remark("its topic is still %s; a script that declares it over that topic, as at a second site, needs KAFKA_TOPIC", s.Topic)
 	}
-	if c := parseCreate(s.Statement); c != nil && !s.Inferred {
-		if _, named := written(c, "KAFKA_TOPIC"); named {
-			return nil
-		}
+}
+
+// tellOfAdoptedTopic is for a new declaration that names no topic, and finds one with its name.
+func (b *binder) tellOfAdoptedTopic(s sql.Source) {
+	text := fmt.Sprintf("topic %s was there already: its records are the rows of %s, and DROP leaves them", s.Topic, called(s))
+	if b.copies()[s.Topic] != nil {
+		text = warningPrefix + text + "; a mirror has copied it, so if a RENAME at the other site has given this name to another table, " +
+			"DROP it, and declare it with the KAFKA_TOPIC that DESCRIBE shows there"
 	}
-	return withState(notSupported, fault.New(fault.PolicyViolation, "%s would have the rows of topic %s, but at a second site its statement "+
-		"would read topic %s", syntax.QuoteName(name), s.Topic, name).WithHint("first DROP what has topic %s, with DELETE TOPIC; or declare "+
-		"this one with CREATE OR REPLACE … WITH (KAFKA_TOPIC = %s), and keep that in your scripts", name, syntax.QuoteString(s.Topic)))
+	b.remark("%s", text)
 }
 
 // maxWarnedCopies is how many topics a warning of warnOfCopies names.

@@ -3,7 +3,6 @@
 package mirrored
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -44,40 +43,26 @@ func TestNewNameAtSecondSite(t *testing.T) {
 	standby.follow(main)
 	standby.awaitCopyOf(main)
 	standby.promoteAll(false)
-	standby.equal("a warning for kept", strings.Contains(standby.notes(create("kept", "")), "warning"), "false")
+	standby.equal("a warning for kept", strings.Contains(standby.notes(create("kept", "")), "empty topic"), "false")
 	standby.has(standby.notes(create("orders", "")), "warning: orders gets a new, empty topic", "(draft)")
 	standby.equal("the notes of the remedy", standby.notes("DROP TABLE orders;"+create("orders", " WITH (KAFKA_TOPIC = 'draft')")), "")
 	standby.equal("the notes of a new table", standby.notes(create("fresh", "")), "")
 }
 
-// Goal: swapped names never show each other's rows at the second site. Method: the swap is refused. Each remedy is applied, and the
-// statements that it leaves in the user's script are run after a promotion.
+// Goal: both sites warn of swapped names, with a remedy that works. Method: swap two tables, promote, and declare one without its topic,
+// and then with it.
 func TestSwappedNamesAtSecondSite(t *testing.T) {
 	const inPostgres = "SET 'dialect' = 'postgres';"
-	over := func(name, topic string) string {
-		return inPostgres + "CREATE OR REPLACE TABLE " + name + " (n int) WITH (KAFKA_TOPIC = '" + topic + "');"
-	}
 	main, standby := sqlSite(t), sqlSite(t)
-	refuses := func(text string) {
-		t.Helper()
-		main.has(fmt.Sprint(main.sql(inPostgres+text)), "at a second site its statement would read topic")
-	}
 	main.ok(main.sql(inPostgres + `CREATE TABLE a (n int); CREATE TABLE b (n int); INSERT INTO a VALUES (1); INSERT INTO b VALUES (2);
-		CREATE TABLE c (n int); CREATE TABLE d (n int); ALTER TABLE a RENAME TO aside; ALTER TABLE c RENAME TO old`))
-	refuses("ALTER TABLE b RENAME TO a")
-	main.ok(main.sql(over("b", "b") + "ALTER TABLE b RENAME TO a"))
-	refuses("ALTER TABLE aside RENAME TO b")
-	main.ok(main.sql(over("aside", "a") + "ALTER TABLE aside RENAME TO b"))
-	refuses("CREATE OR REPLACE TABLE a (n int)")
-	refuses("ALTER TABLE d RENAME TO c")
-	main.ok(main.sql(inPostgres + "DROP TABLE old DELETE TOPIC; ALTER TABLE d RENAME TO c"))
-
+		ALTER TABLE a RENAME TO aside`))
+	main.has(main.notes(inPostgres+"ALTER TABLE b RENAME TO a"), "warning: ", "KAFKA_TOPIC = 'b'")
 	standby.follow(main)
 	standby.awaitCopyOf(main)
 	standby.promoteAll(false)
-	standby.ok(standby.sql(over("a", "b") + over("b", "a")))
+	standby.has(standby.notes(inPostgres+"CREATE TABLE a (n int)"), "warning: topic a was there already", "KAFKA_TOPIC")
+	standby.equal("the notes of the remedy", standby.notes("DROP STREAM a; CREATE STREAM a (n int) WITH (KAFKA_TOPIC = 'b')"), "")
 	for _, s := range []site{main, standby} {
 		s.selects("SELECT n FROM a", "[[2]]")
-		s.selects("SELECT n FROM b", "[[1]]")
 	}
 }

@@ -217,8 +217,7 @@ func TestRepeatableReadAfterDrops(t *testing.T) {
 func TestRepeatableReadAfterRenames(t *testing.T) {
 	inShop(t, func(s *shop) {
 		first := s.readAll()
-		s.do(s.writer, `CREATE TABLE fresh (id int PRIMARY KEY, n int) WITH (KAFKA_TOPIC = 'fresh', PARTITIONS = 1);
-			ALTER TABLE stock RENAME TO old`)
+		s.do(s.writer, "CREATE TABLE fresh (id int PRIMARY KEY, n int); ALTER TABLE stock RENAME TO old")
 		s.fails("SELECT * FROM stock", "40001")
 		s.do(s.writer, "ALTER TABLE fresh RENAME TO stock")
 		s.fails("SELECT * FROM stock", "40001")
