@@ -173,6 +173,9 @@ func (b *binder) session(p *planned) (transient.Query, error) {
 		Querier: e.ports.Querier, Keeper: e.storeOf, Indexes: e.indexes, StreamTime: e.streamTime, Cut: e.cut,
 		Upstream: solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: engineCaller},
 	}
+	if e.hasTransactions() {
+		q.Withheld = e.withheld
+	}
 	if p.Push != nil {
 		q.Options, q.Scope.Now = b.trialOptions(), nil
 	}

@@ -123,6 +123,20 @@ func (e *Engine) cut(ctx context.Context, topic broker.Topic, pin func() ([]reco
 	return !v.Split, err
 }
 
+// withheld implements scan.Withheld.
+func (e *Engine) withheld(ctx context.Context, topic broker.Topic, ends, highWatermarks []record.Offset) string {
+	const remedy = "run the query again when that has ended; millstream txn ls shows it"
+	switch withholds, err := e.writer.Withholds(ctx, topic, ends, highWatermarks); {
+	case err != nil:
+		return fmt.Sprintf("the result may lack rows of topic %s that follow an open transaction, which could not be checked (%v); %s",
+			topic.Name, err, remedy)
+	case withholds:
+		return fmt.Sprintf("the result lacks the rows that were written to topic %s after a transaction that is still open; %s", topic.Name,
+			remedy)
+	}
+	return ""
+}
+
 // hasTransactions reports whether any producer of the cluster has ever had a transactional id.
 func (e *Engine) hasTransactions() bool {
 	return e.ports.Table().Topics[config.TransactionsTopic] != nil

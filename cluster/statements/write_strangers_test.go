@@ -50,24 +50,27 @@ func (p *watchedPort) Produce(request broker.Produce, done func(broker.Produced)
 	p.Port.Produce(request, done)
 }
 
+// ends lists the last stable offsets, or the high watermarks.
+func (p *watchedPort) ends(w world, topic broker.Topic, stable bool) (ends []record.Offset) {
+	for n := range topic.Partitions {
+		q := broker.OffsetQuery{
+			Topic: topic.Name, Partition: record.Partition(n), Epoch: record.NoEpoch, TimestampMs: broker.TimestampLatest, ReadCommitted: stable,
+		}
+		a, err := broker.Await(w.ctx, func(done func([]broker.OffsetAnswer)) {
+			p.ListOffsets(caller.Local("test"), []broker.OffsetQuery{q}, time.Time{}, done)
+		})
+		w.ok(err)
+		ends = append(ends, a[0].Offset)
+	}
+	return ends
+}
+
 // watched returns a writer with such a port, and its Cut at the last stable offsets.
 func (w world) watched(name string) (*watchedPort, *atomicwrite.Writer, func() atomicwrite.Verdict) {
 	_, topic := w.writerOf(name)
 	port, who := &watchedPort{Port: statements.PortOf(w.m.SQL())}, caller.Local("test")
 	writer := atomicwrite.New(port, who, 2)
-	pin := func() (ends []record.Offset, _ error) {
-		for p := range topic.Partitions {
-			q := broker.OffsetQuery{
-				Topic: name, Partition: record.Partition(p), Epoch: record.NoEpoch, TimestampMs: broker.TimestampLatest, ReadCommitted: true,
-			}
-			a, err := broker.Await(w.ctx, func(done func([]broker.OffsetAnswer)) {
-				port.ListOffsets(who, []broker.OffsetQuery{q}, time.Time{}, done)
-			})
-			w.ok(err)
-			ends = append(ends, a[0].Offset)
-		}
-		return ends, nil
-	}
+	pin := func() ([]record.Offset, error) { return port.ends(w, topic, true), nil }
 	return port, writer, func() atomicwrite.Verdict {
 		v, err := writer.Cut(w.ctx, topic, pin)
 		w.ok(err)

@@ -72,7 +72,7 @@ func (s *session) evaluate() error {
 	in.topics = scan.Scanner{
 		Port: s.Port, Who: s.Who, Topics: s.watch.topics, Formats: s.Formats, Owner: in, TableBytes: limits.SessionBytes / tableShare,
 		Memory: s.buffers, Indexes: s.Indexes, Inputs: s.Sources, SnapshotCommand: s.SnapshotCommand, SettledMs: s.SettledMs,
-		Helpers: s.of.helpers, Pins: s.Pins, Cut: s.Cut,
+		Helpers: s.of.helpers, Pins: s.Pins, Cut: s.Cut, Withheld: s.Withheld,
 	}
 	defer in.topics.Close()
 	if err := in.align(); err != nil {
@@ -144,12 +144,15 @@ func (in *inputs) align() error {
 	return nil
 }
 
-// pinWhole keeps the query from seeing a part of a statement. None writes to a materialized view.
-func (in *inputs) pinWhole(source sql.Source) (err error) {
-	if !slices.Contains(in.Materialized, source.Name) {
-		_, err = in.topics.PinWhole(in.ctx, source.Topic)
+// pinWhole keeps the query from seeing a part of a statement, and warns of rows that it will lack. None writes to a materialized view.
+func (in *inputs) pinWhole(source sql.Source) error {
+	if slices.Contains(in.Materialized, source.Name) {
+		return nil
 	}
-	return err
+	if _, err := in.topics.PinWhole(in.ctx, source.Topic); err != nil {
+		return err
+	}
+	return in.topics.WarnOfWithheld(in.ctx, source.Topic)
 }
 
 // Check implements scan.Owner.

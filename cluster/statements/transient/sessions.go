@@ -69,8 +69,9 @@ type Query struct {
 	Indexes *scan.Indexes
 	// Pins, if set, make a query that ends read what earlier ones have read. It then uses no state store, which has only current rows.
 	Pins *scan.Pins
-	// Cut, SnapshotCommand and SettledMs are those of scan.Scanner.
+	// Cut, Withheld, SnapshotCommand and SettledMs are those of scan.Scanner.
 	Cut             scan.Cut
+	Withheld        scan.Withheld
 	SnapshotCommand func(topic string) string
 	SettledMs       map[string]int64
 	// Upstream describes the persistent queries that write the input topics. It may be the zero value.

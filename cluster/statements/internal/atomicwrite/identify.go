@@ -33,6 +33,8 @@ type listing struct {
 	done  chan struct{} // closed when the rest is set
 	ended time.Time
 	err   error
+
+	lasting map[record.ProducerID]bool // the producers whose transaction had been open for a moment
 }
 
 func (l *listing) hasEnded() bool {
@@ -64,17 +66,22 @@ func (w *Writer) identify(ctx context.Context, ids []record.ProducerID) error {
 		if ids = slices.DeleteFunc(ids, isKnown); len(ids) == 0 {
 			return nil
 		}
-		l := w.listing.Load()
-		if l == nil || l.hasEnded() && (l.err == nil || time.Since(l.ended) > listingPause) {
-			next := &listing{began: time.Now(), done: make(chan struct{})}
-			if !w.listing.CompareAndSwap(l, next) {
-				continue
-			}
-			l = next
-			w.list(l, slices.Clone(ids))
-		}
-		if err := l.wait(ctx); err != nil {
+		if err := w.recentListing(0, ids).wait(ctx); err != nil {
 			return fmt.Errorf("find the transactional id of producer %d: %w", ids[0], err)
+		}
+	}
+}
+
+// recentListing returns the last listing if it is running, or has ended less than maxAge ago. Otherwise it begins one for some producers.
+func (w *Writer) recentListing(maxAge time.Duration, ids []record.ProducerID) *listing {
+	for {
+		l := w.listing.Load()
+		if l != nil && (!l.hasEnded() || time.Since(l.ended) < maxAge || l.err != nil && time.Since(l.ended) <= listingPause) {
+			return l
+		}
+		if next := (&listing{began: time.Now(), done: make(chan struct{})}); w.listing.CompareAndSwap(l, next) {
+			w.list(next, slices.Clone(ids))
+			return next
 		}
 	}
 }
@@ -92,7 +99,11 @@ func (w *Writer) list(l *listing, ids []record.ProducerID) {
 			w.isWriter.Clear()
 		}
 		listed := map[record.ProducerID]bool{}
+		l.lasting = map[record.ProducerID]bool{}
 		for _, d := range all {
+			if isOpen := d.State == "Ongoing" || strings.HasPrefix(d.State, "Prepare"); isOpen && l.began.Sub(time.UnixMilli(d.StartMs)) >= moment {
+				l.lasting[d.Producer] = true
+			}
 			if listed[d.Producer] = true; strings.HasPrefix(d.ID, idPrefix) {
 				w.isWriter.Store(d.Producer, true)
 			}

@@ -34,7 +34,7 @@ func (s *Scanner) boundsAfterCommits(ctx context.Context, topic string) (bounds,
 	if err != nil {
 		return bounds{}, err
 	}
-	goals, b := all[:n], bounds{all[n : 2*n], all[2*n:]}
+	goals, b := all[:n], bounds{starts: all[n : 2*n], ends: all[2*n:]}
 	reached := func(end, goal broker.OffsetAnswer) bool { return end.Offset >= goal.Offset }
 	for began, pause := time.Now(), commitBackoff.Min; !slices.EqualFunc(b.ends, goals, reached); pause = commitBackoff.Next(pause) {
 		if time.Since(began) > commitPatience {

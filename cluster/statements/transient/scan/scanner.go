@@ -38,6 +38,7 @@ type Scanner struct {
 	Helpers    Helpers            // nil: a scan uses one core
 	Pins       *Pins              // nil: the query is not repeated; otherwise see PinInputs
 	Cut        Cut                // for PinWhole; nil: any ends will do
+	Withheld   Withheld           // for WarnOfWithheld; nil: nothing is
 
 	// SnapshotCommand returns the command that replaces the rows of a captured table, or "". It may be nil.
 	SnapshotCommand func(topic string) string
@@ -87,7 +88,10 @@ type partition struct {
 type extent struct{ start, end record.Offset }
 
 // bounds are where the partitions of a topic start and end.
-type bounds struct{ starts, ends []broker.OffsetAnswer }
+type bounds struct {
+	starts, ends   []broker.OffsetAnswer
+	highWatermarks []broker.OffsetAnswer // only until WarnOfWithheld has checked them
+}
 
 // Scan implements batch.Scanner.
 func (s *Scanner) Scan(ctx context.Context, r batch.Request, emit func(row.Row) error) error {
@@ -134,8 +138,19 @@ func (s *Scanner) makeMaps() {
 }
 
 func (s *Scanner) bounds(ctx context.Context, topic string) (bounds, error) {
-	all, err := s.offsets(ctx, topic, broker.TimestampEarliest, broker.TimestampLatest)
-	return bounds{all[:len(all)/2], all[len(all)/2:]}, err
+	ask := s.offsetQueries(topic, broker.TimestampEarliest, broker.TimestampLatest)
+	n := len(ask) / 2
+	if s.Withheld != nil { // in the same request, which keeps the look-up of a key at one round trip
+		for _, q := range ask[n:] {
+			q.ReadCommitted = false
+			ask = append(ask, q)
+		}
+	}
+	all, err := s.listOffsets(ctx, ask)
+	if err != nil {
+		return bounds{}, err
+	}
+	return bounds{all[:n:n], all[n : 2*n : 2*n], all[2*n:]}, nil
 }
 
 // offsets lists the offsets of all partitions for each time in turn, with one request.
