@@ -9,11 +9,14 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -114,6 +117,46 @@ func TestPersistentQueriesWarnOfMisreadTimes(t *testing.T) {
 			w.do(inPostgres + numbered("UPDATE t# SET s = "+clear+"; FLUSH; RESUME m#"))
 			w.flushed(read, want)
 		}
+	})
+}
+
+// Goal: the warning of a doubtful date hides no other. Method: a query reads one, and then a text that is no date, the keys of a custom
+// partitioner, or after accepting those, a key in two partitions. An invalid text that only looks doubtful is a failure.
+func TestDoubtfulDateHidesNoFailure(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE TABLE t (k text PRIMARY KEY, s text) WITH (PARTITIONS = 3);
+			CREATE TABLE m AS SELECT k, s::date AS d FROM t EMIT CHANGES`)
+		warns := func(warning string) {
+			t.Helper()
+			w.do("FLUSH")
+			a, err := w.ask("SELECT * FROM m")
+			w.ok(err)
+			w.has(a.header.Notes, warning)
+		}
+		write := func(text string) { w.do("INSERT INTO t VALUES ('z', '" + text + "')") }
+		doubt := func() {
+			write("2024-03-01")
+			w.do("FLUSH; RESUME m")
+			write("02.03.2024")
+			warns("with the day first")
+		}
+		write("01.03.2024 and more")
+		warns("has failed and given NULL")
+		doubt()
+		write("never")
+		warns("has failed and given NULL")
+
+		produce := func(key []byte, p record.Partition) { w.produce(client.Record{Topic: "t", Key: key, Value: []byte("{}")}.At(p)) }
+		doubt()
+		for _, letter := range []byte(tableKeys) {
+			produce([]byte{letter}, partitioners["custom"]([]byte{letter}, 3))
+		}
+		warns(source.PartitionerWarning("t"))
+		doubt()
+		for p := range record.Partition(3) {
+			produce([]byte("a"), p)
+		}
+		warns(source.ArrivalWarning("t"))
 	})
 }
 

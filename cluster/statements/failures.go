@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -54,27 +55,54 @@ const inexactMark = " may differ from the database's"
 // failureWait is how long a task waits for the catalog to take its query's first failure.
 const failureWait = 2 * time.Second
 
+// supersedes reports whether a text takes the place of an earlier one in query.Failed. The first stays, unless it is only the warning of a
+// doubtful time, which must not hide a failure.
+func supersedes(text, earlier string) bool {
+	return earlier == "" || pgtext.IsMisreading(earlier) && !pgtext.IsMisreading(text)
+}
+
+// hasFailure reports whether Failed has a text that no other supersedes.
+func (q *query) hasFailure() bool { return q.Failed != "" && !pgtext.IsMisreading(q.Failed) }
+
+// claim makes the text of a failure the unsaved one and returns it, or returns nil if an earlier one stays.
+func (f *failures) claim(at syntax.Pos, why string) *string {
+	for {
+		earlier := f.unsaved.Load()
+		if earlier != nil && !supersedes(why, *earlier) {
+			return nil
+		}
+		if text := new(failureText(at, why)); f.unsaved.CompareAndSwap(earlier, text) {
+			return text
+		}
+	}
+}
+
+func failureText(at syntax.Pos, why string) string {
+	if at == (syntax.Pos{}) { // of a record's value
+		return withoutValues(why)
+	}
+	if use, _, inexact := strings.Cut(why, inexactMark); inexact {
+		return fmt.Sprintf("at %d:%d, %s%s for an unknown value", at.Line, at.Column, withoutValues(use), inexactMark)
+	}
+	return fmt.Sprintf("the expression at %d:%d has failed and given NULL: %s", at.Line, at.Column, withoutValues(why))
+}
+
 // onFailure returns the sql.Env.Failed of a persistent query. The first failure is stored in the catalog before its task goes on, so
 // that every node knows it by the time the NULL is committed.
 func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 	return func(at syntax.Pos, why string) {
 		f.count(at, why)
-		if q := e.read.Load().queries[app]; q == nil || q.Ended || q.Failed != "" || f.unsaved.Load() != nil {
+		if q := e.read.Load().queries[app]; q == nil || q.Ended || !supersedes(why, q.Failed) {
 			return
 		}
-		text := fmt.Sprintf("the expression at %d:%d has failed and given NULL: %s", at.Line, at.Column, withoutValues(why))
-		if at == (syntax.Pos{}) { // of a record's value
-			text = withoutValues(why)
-		} else if use, _, inexact := strings.Cut(why, inexactMark); inexact {
-			text = fmt.Sprintf("at %d:%d, %s%s for an unknown value", at.Line, at.Column, withoutValues(use), inexactMark)
-		}
-		if !f.unsaved.CompareAndSwap(nil, &text) {
+		text := f.claim(at, why)
+		if text == nil {
 			return
 		}
 		save := func() (again bool, _ error) {
-			err := e.storeFailure(app, text)
+			err := e.storeFailure(app, *text)
 			if err == nil {
-				f.unsaved.Store(nil)
+				f.unsaved.CompareAndSwap(text, nil)
 			}
 			return err != nil, err
 		}
@@ -96,7 +124,7 @@ func (e *Engine) storeFailure(app, text string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, failureWait)
 	defer cancel()
 	return e.change(ctx, func(draft *catalog) error {
-		if q := draft.queries[app]; q != nil && !q.Ended && q.Failed == "" {
+		if q := draft.queries[app]; q != nil && !q.Ended && supersedes(text, q.Failed) {
 			draft.setFailed(app, text)
 		}
 		return nil

@@ -110,10 +110,10 @@ func (q *query) setMisfits(topic string, m sqlsource.Misfits) {
 	all[topic], q.Misfits = m, all
 }
 
-// warnOfPartitioners sets Failed, unless the query has another warning.
+// warnOfPartitioners sets Failed, unless the query has a failure.
 func (q *query) warnOfPartitioners() {
 	for _, topic := range q.topics() {
-		if q.Failed == "" && q.Misfits[topic].All() {
+		if !q.hasFailure() && q.Misfits[topic].All() {
 			q.Failed = clip(sqlsource.PartitionerWarning(topic))
 		}
 	}
@@ -192,11 +192,11 @@ func (e *Engine) watchedTables(q *query) (tables []sql.Source) {
 	return tables
 }
 
-// checkKeys sets Failed if a key of a watched table is in two partitions, unless the query has another warning. It covers all writes that
+// checkKeys sets Failed if a key of a watched table is in two partitions, unless the query has a failure. It covers all writes that
 // were acknowledged before it, and reports whether it had to replay a topic. It blocks.
 func (e *Engine) checkKeys(ctx context.Context, q *query) (replayed bool, _ error) {
 	h, began, tables := e.hosting(q), time.Now(), e.watchedTables(q)
-	if q.Failed != "" || e.unorderedTopic(q) != "" || len(tables) == 0 {
+	if q.hasFailure() || e.unorderedTopic(q) != "" || len(tables) == 0 {
 		if h != nil {
 			h.keysCheckedAt.Store(nil)
 		}

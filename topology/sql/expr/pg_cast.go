@@ -146,8 +146,11 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 			if len(v.Text) > maxOperandBytes {
 				return c.fail(whyLargeOperand)
 			}
-			c.warnOfMisreading(&to, v.Text)
-			return c.fail.unless(read(v))
+			parsed := c.fail.unless(read(v))
+			if parsed.Set {
+				c.warnOfMisreading(&to, v.Text)
+			}
+			return parsed
 		}, true
 	case from.Kind == row.JSON:
 		return c.fromJSON(to)
