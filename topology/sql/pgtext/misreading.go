@@ -22,13 +22,16 @@ import (
 const (
 	namedOffsetWarning = "a zone such as GMT+0200 or GMT+2 may be read on the wrong side of Greenwich; " +
 		"write the offset without a name, as +02, or use to_timestamp"
-	appliedOffsetWarning = "the offset in a text has moved a value without time zone to UTC, while PostgreSQL ignores it; " +
+	appliedOffsetWarning = "the offset in a text moves a value without time zone to UTC, while PostgreSQL ignores it; " +
 		"write the date as 2024-03-01 and the time with 24 hours, or leave the offset out"
 )
 
 // offsetAfterClock has the name, the first digits and the minutes of an offset. Its end keeps it from matching within a date.
 var offsetAfterClock = regexp.MustCompile(`(?i)(?::\d\d?|(?:^|[T_ ])\d{4,14})[\d.,]*[\s\pZ]*(?:[ap]m)? *` +
 	`([a-z]*)[+-](\d+)(:[\d:]+)?(?:$|[^\d/.:-])`)
+
+// offsetAfterDate is offsetAfterClock for a text such as 2024/07/01+02.
+var offsetAfterDate = regexp.MustCompile(`\d()\+(\d+)(:[\d:]+)?`)
 
 // Misreading returns a warning if Parse may read a valid text as another time than is meant, and otherwise "".
 //
@@ -70,6 +73,9 @@ func misreadOffset(t *row.Type, text string) string {
 		return ""
 	}
 	m := offsetAfterClock.FindStringSubmatch(text)
+	if m == nil {
+		m = offsetAfterDate.FindStringSubmatch(text)
+	}
 	if m == nil || strings.Trim(m[2]+m[3], "0:") == "" {
 		return ""
 	}

@@ -1,29 +1,54 @@
 package copyformat
 
 // The codec reads 01.03.2024 as the first of March, as casts have since 0.3.0. PostgreSQL reads it as the third of January. So a file
-// with such a date is refused: either reading would be wrong for someone, without a sign.
+// with such a date is refused: either reading would be wrong for someone, without a sign. The same goes for the other texts of
+// pgtext.Misreading, and for 13/01/2024, which PostgreSQL rejects.
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// namedOffset matches an ISO time with a zone such as GMT+0200. PostgreSQL rejects it. The codec counts it westwards, like GMT+2, while
-// its writer means the east.
-var namedOffset = regexp.MustCompile(`^\s*\d{4}-.*(?i:GMT|UTC)[+-]\d{3,4}\s*$`)
+const (
+	lastMonth    = 12
+	dayOrderHint = "write dates as 2024-01-31, or load the column as text and convert it with to_date or to_timestamp"
+)
 
-// checkDayOrder takes the text of a valid value.
+// yearLast has the first two numbers of a date such as 3/1/2024 that begins a value or an element of an array, perhaps after a weekday.
+var yearLast = regexp.MustCompile(`(?:^|[{,"])\s*(?:[A-Za-z]+[,. ]+)?(\d\d?)[-/. ]+(\d\d?)[-/., ]+\d{4}`)
+
+// checkDayOrder takes the text of a value, which may be invalid.
 func checkDayOrder(t *row.Type, text string) *Error {
-	if t.Kind == row.Timestamp && strings.ContainsAny(text, "GgUu") && namedOffset.MatchString(text) {
-		return errorf(invalidDatetimeFormat, "the zone of %.100q may be east or west of Greenwich", text).
-			hint("write the offset without a name, as in 2024-01-31 10:00:00+02")
+	isArray := t.Kind == row.Array
+	for t.Kind == row.Array {
+		t = t.Element
 	}
-	if !pgtext.DayFirst(t, text) {
+	if t.Kind != row.Date && t.Kind != row.Timestamp || !isArray && strings.IndexByte(text, '-') == len("yyyy") {
 		return nil
 	}
-	return errorf(invalidDatetimeFormat, "%.100q may begin with the day or with the month", text).
-		hint("write dates as 2024-01-31, or load the column as text and convert it with to_date or to_timestamp")
+	for _, m := range yearLast.FindAllStringSubmatch(text, -1) {
+		first, _ := strconv.Atoi(m[1]) // the pattern has checked both
+		second, _ := strconv.Atoi(m[2])
+		switch {
+		case first == second || second > lastMonth:
+		case first > lastMonth:
+			return errorf(invalidDatetimeFormat, "%.100q begins with the day, while PostgreSQL takes the month first", text).hint(dayOrderHint)
+		default:
+			return errorf(invalidDatetimeFormat, "%.100q may begin with the day or with the month", text).hint(dayOrderHint)
+		}
+	}
+	return nil
+}
+
+// checkMisreading takes the text of a valid value.
+func checkMisreading(t *row.Type, text string) *Error {
+	if why := pgtext.Misreading(t, text); why != "" {
+		cause, remedy, _ := strings.Cut(why, "; ")
+		return errorf(invalidDatetimeFormat, "%.100q may be loaded as another time than is meant: %s", text, cause).hint("%s", remedy)
+	}
+	return nil
 }

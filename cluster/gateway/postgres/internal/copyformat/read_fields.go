@@ -225,9 +225,12 @@ func (r *Reader) fieldValue(column int, contents string) (row.Value, *Error) {
 	case field.null && !f.forceNotNull[column], !field.null && f.forceNull[column] && text == f.null:
 		return row.Value{}, nil
 	}
+	if err := checkDayOrder(&f.columns[column].Type, text); err != nil {
+		return row.Value{}, err
+	}
 	v, err := r.columns[column].Parse(text)
 	if err != nil {
 		return v, r.invalidValue(column, fmt.Sprintf("%.100q", text), err)
 	}
-	return v, checkDayOrder(&f.columns[column].Type, text)
+	return v, checkMisreading(&f.columns[column].Type, text)
 }

@@ -85,22 +85,24 @@ func TestSavedFiles(t *testing.T) {
 	}
 }
 
-// Goal: a date that PostgreSQL would read in the other order is refused. Method: such dates alone and in arrays, beside clear ones.
+// Goal: a time that PostgreSQL would read otherwise is refused with the cause. Method: such texts alone and in arrays, beside clear ones.
 func TestDayOrder(t *testing.T) {
-	date, instant := row.Of(row.Date), row.Of(row.Timestamp)
+	const either, dayFirst, side = "may begin with the day", "begins with the day", "wrong side of Greenwich"
+	date, instant, local := row.Of(row.Date), row.Of(row.Timestamp), row.Type{Kind: row.Timestamp, Postgres: "timestamp"}
 	for _, c := range []struct {
-		typ     row.Type
-		text    string
-		refused bool
+		typ         row.Type
+		text, cause string
 	}{
-		{date, "01.03.2024", true}, {date, "1. 12. 2024", true}, {instant, "12.1.2024 10:00:00-01", true},
-		{row.ArrayOf(date), "{2024-01-01,03.03.2024,02.03.2024}", true},
-		{date, "31.12.2024", false}, {date, "21.03.2024", false}, {date, "3.03.2024", false}, {date, "2024.01.03", false},
-		{instant, "2024-07-01 10:00:00 GMT+0200", true}, {instant, "2024-07-01 10:00:00 GMT+2", false},
-		{instant, "2024-01-03 10:00:01.5", false}, {textType, "01.03.2024", false},
+		{date, "01.03.2024", either}, {date, "1. 12. 2024", either}, {instant, "12.1.2024 10:00:00-01", either}, {date, "3/1/2024", either},
+		{row.ArrayOf(date), "{2024-01-01,03.03.2024,02.03.2024}", either},
+		{date, "31.12.2024", dayFirst}, {date, "13/01/2024", dayFirst}, {local, "Sat, 13/01/2024 10:00", dayFirst},
+		{date, "3.03.2024", ""}, {date, "2024.01.03", ""}, {date, "1/13/2024", ""}, {date, "13 Jan 2024", ""},
+		{instant, "2024-07-01 10:00:00 GMT+0200", side}, {instant, "Jul 1 2024 10:00 GMT+2", side}, {instant, "2024-07-01 10:00:00 GMT+2", ""},
+		{local, "Jul 1 2024 10:00 +02", "ignores it"}, {local, "2024/07/01+02", "ignores it"}, {local, "2024-07-01 10:00+02", ""},
+		{instant, "2024-01-03 10:00:01.5", ""}, {instant, "Wed Jan 31 10:15:00 2024", ""}, {textType, "01.03.2024", ""},
 	} {
-		if _, err := read("", columnsOf(c.typ), strings.NewReader(c.text)); (err != nil) != c.refused ||
-			c.refused && !strings.Contains(err.Error(), `" may be`) {
+		if _, err := read("", columnsOf(c.typ), strings.NewReader(c.text)); (err != nil) != (c.cause != "") ||
+			err != nil && !strings.Contains(err.Error(), c.cause) {
 			t.Errorf("%s: %v", c.text, err)
 		}
 	}
