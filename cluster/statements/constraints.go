@@ -48,7 +48,12 @@ func (b *binder) constraintsOf(s sql.Source) *mutation.Constraints {
 
 // target returns the builder of a source's rows for one statement.
 func (r *resolver) target(s sql.Source, at syntax.Pos) (*mutation.Target, error) {
-	return mutation.NewTarget(s, r.constraintsOf(s), r.env(), r.rowScope(), at)
+	env := r.env()
+	env.TruncatedKey = func(key sql.Column, _ syntax.Pos) error {
+		r.warnOfTruncatedKey(key)
+		return nil
+	}
+	return mutation.NewTarget(s, r.constraintsOf(s), env, r.rowScope(), at)
 }
 
 // rowScope is writeScope for the values and constraints of written rows.

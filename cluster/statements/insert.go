@@ -86,6 +86,10 @@ func (r *resolver) records(i *syntax.Insert, into sql.Source, parameters []row.T
 	c.Scope.Literal = r.warnOfMisreading
 	env.Target, env.Complete = func(syntax.Name) (sql.Source, error) { return into, nil }, complete
 	env.TruncatedKey = func(key sql.Column, at syntax.Pos) error {
+		if !into.Table {
+			r.warnOfTruncatedKey(key)
+			return nil
+		}
 		err := mutation.TruncatedKey(into, key, at)
 		if i.OnConflict != nil || i.Returning != nil {
 			return err
@@ -102,6 +106,12 @@ func (r *resolver) records(i *syntax.Insert, into sql.Source, parameters []row.T
 		return r.holdRows(i, bytes)
 	})
 	return records, err
+}
+
+// warnOfTruncatedKey is for a stream, whose rows do not replace each other.
+func (b *binder) warnOfTruncatedKey(key sql.Column) {
+	b.remark(warningPrefix+"a key is truncated: the column %s has only milliseconds; to keep microseconds, create a new stream "+
+		"WITH (KEY_FORMAT = 'JSON') in the dialect postgres", syntax.QuoteName(key.Name))
 }
 
 // releaseRows gives back the memory of an INSERT, so that a script needs only that of its largest. b may be nil.

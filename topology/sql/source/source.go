@@ -211,7 +211,7 @@ type Env struct {
 	//
 	// Unstable: it is for the engine.
 	Complete func(r row.Row, omitted []int) error
-	// TruncatedKey is told of a value of INSERT … VALUES for which Column.Truncates holds, in a table's key. Its error refuses the row.
+	// TruncatedKey is told of a value of INSERT … VALUES for which Column.Truncates holds, in a key. Its error refuses the row.
 	// It may be nil.
 	//
 	// Unstable: it is for the engine.

@@ -51,9 +51,6 @@ func ValuesIn(i *syntax.Insert, env Env, scope expr.Scope, built func(Record) er
 	} else if scope.Dialect == syntax.Postgres && len(i.Rows) > 0 {
 		places = places[:min(len(places), len(i.Rows[0]))]
 	}
-	if !into.Table {
-		env.TruncatedKey = nil
-	}
 	for _, values := range i.Rows {
 		r, err := env.constants(values, places, columns, scope)
 		if err == nil && env.Complete != nil {

@@ -36,7 +36,8 @@ type Target struct {
 	at    syntax.Pos
 
 	encoder   *source.Encoder
-	keys      *source.Decoder // of the key columns; made at its first use
+	keys      *source.Decoder                  // of the key columns; made at its first use
+	covers    func(value []byte) (bool, error) // see checkSchema; made at its first use
 	keyTypes  source.KeyTypes
 	canonical []func(row.Value) row.Value
 
@@ -51,7 +52,8 @@ type check struct {
 	holds expr.Compiled
 }
 
-// NewTarget compiles constraints, which may be nil, in a session's scope. Errors are marked at a position.
+// NewTarget compiles constraints, which may be nil, in a session's scope. Errors are marked at a position. env.TruncatedKey
+// decides only for a stream; a table's key is never truncated.
 func NewTarget(s source.Source, c *Constraints, env source.Env, scope expr.Scope, at syntax.Pos) (_ *Target, err error) {
 	t := &Target{Source: s, env: env, scope: scope, at: at, keyTypes: s.KeyTypes()}
 	if t.encoder, err = source.NewEncoder(s, env.Formats); err != nil {
@@ -160,8 +162,14 @@ func (t *Target) Convert(column int, from row.Type, v row.Value) (row.Value, err
 	if err != nil {
 		return v, err
 	}
-	if to := t.Columns[column]; t.Table && to.Key && to.Truncates(compiled) {
+	switch to := t.Columns[column]; {
+	case !to.Key || !to.Truncates(compiled):
+	case t.Table:
 		return v, TruncatedKey(t.Source, to, t.at)
+	case t.env.TruncatedKey != nil:
+		if err := t.env.TruncatedKey(to, t.at); err != nil {
+			return v, err
+		}
 	}
 	return t.Columns[column].Assign(compiled, t.at)
 }

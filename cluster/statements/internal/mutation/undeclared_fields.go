@@ -5,6 +5,7 @@ package mutation
 //
 //   - A JSON object keeps the text of all members but those of the assigned columns.
 //   - The formats without names have nothing that a reader does not see, and are written anew.
+//   - So is a record with a schema of which the columns hold everything, such as the one from before a column was added.
 //   - Any other record is refused.
 //
 // Example: SET n = 2 makes {"id":1,"N":1,"note":"x"} into {"id":1,"note":"x","n":2}.
@@ -16,6 +17,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -39,13 +41,34 @@ func (t *Target) reencode(old *stored, r row.Row, assigned []int) (source.Record
 	case t.ValueFormat == source.JSONFormat:
 		encoded.Value, err = t.merge(old.record.Value, encoded.Value, assigned)
 	default:
-		err = errors.New("it has another schema than SQL writes")
+		err = t.checkSchema(old.record.Value)
 	}
 	if err != nil {
 		return encoded, syntax.Codef(featureNotSupported, t.at, "a row of %s cannot be changed without the risk of losing fields of its "+
 			"record, because %v; replace it with a plain INSERT", syntax.QuoteName(t.Name), err)
 	}
 	return encoded, nil
+}
+
+// coveringFormat can test whether some columns hold all that a value has.
+type coveringFormat interface {
+	Covers(s format.Spec) func(value []byte) (bool, error)
+}
+
+var errOtherSchema = errors.New("its schema has fields or digits that the columns do not hold")
+
+func (t *Target) checkSchema(value []byte) error {
+	if t.covers == nil {
+		f, can := t.env.Formats[t.ValueFormat].(coveringFormat)
+		if !can {
+			return errOtherSchema
+		}
+		t.covers = f.Covers(t.ValueSpec())
+	}
+	if covered, err := t.covers(value); covered || err != nil {
+		return err
+	}
+	return errOtherSchema
 }
 
 // merge takes the members of the assigned columns from the object next, and all others from old.
