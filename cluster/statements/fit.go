@@ -44,8 +44,11 @@ func (b *binder) fit(c *syntax.Create, s *sql.Source, old *source) error {
 		part, n = "keys", m.Keys
 	}
 	advice := "no declaration was found that reads them all"
-	if m.KeyErr != nil && old != nil && old.Topic == s.Topic && len(old.KeyColumns()) > 0 && b.readsKeys(old.Source, records) {
+	replaces := old != nil && old.Topic == s.Topic
+	if m.KeyErr != nil && replaces && len(old.KeyColumns()) > 0 && b.readsKeys(old.Source, records) {
 		advice = "the former key reads them: " + describedKey(old.Source)
+	} else if m.KeyErr == nil && replaces && !old.Inferred && b.seesStatement(old) && b.readsValues(old.Source, records) {
+		advice = "the former declaration reads them, so run it with OR REPLACE: " + old.statementWithTopic() + ";"
 	} else if better, ok := b.fitting(*s, m, records); ok {
 		advice = "this declaration reads them: " + declaration(better) + ";"
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/topology/sql"
-	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -22,14 +21,23 @@ const newKeyAdvice = "create a new table, fill it with INSERT INTO … SELECT �
 
 // warnOfExistingRows says what a new declaration means for the records that its topic has. old may be nil.
 func (b *binder) warnOfExistingRows(old, next *source) {
-	if old == nil || old.Topic != next.Topic || isCaptured(next.Source) || sqlsource.HasActorStates(next.Source) {
+	if old == nil || hasOrigin(next.Source) {
 		return
 	}
-	ofKey := keyWarning(old, next)
-	if ofKey != "" && b.correctsKey(old.Source, next.Source) {
+	if old.Topic != next.Topic {
+		b.warnOfOtherTopic(old, next)
+		return
+	}
+	ofKey, ofValues := keyWarning(old, next), valueWarning(old, next)
+	if ofKey != "" && b.corrects(old.Source, next.Source, b.readsKeys) {
 		ofKey = ""
 	}
-	warnings := []string{ofKey, renameWarning(old, next), returnedWarning(old, next), unfilledWarning(old, next), unverifiedWarning(old, next)}
+	if ofValues != "" && b.corrects(old.Source, next.Source, b.readsValues) {
+		ofValues = ""
+	}
+	warnings := []string{
+		ofKey, ofValues, renameWarning(old, next), returnedWarning(old, next), unfilledWarning(old, next), unverifiedWarning(old, next),
+	}
 	if cmp.Or(warnings...) == "" || b.isEmpty(next.Topic) {
 		return
 	}
@@ -40,6 +48,13 @@ func (b *binder) warnOfExistingRows(old, next *source) {
 	}
 }
 
+func (b *binder) warnOfOtherTopic(old, next *source) {
+	if !b.isEmpty(old.Topic) || !b.isEmpty(next.Topic) {
+		b.remark(warningPrefix+"%s now has the rows of topic %s, and its former rows stay in topic %s; to get them back, declare it with "+
+			"KAFKA_TOPIC = %s", next.called(), next.Topic, old.Topic, syntax.QuoteString(old.Topic))
+	}
+}
+
 // isEmpty reports whether a topic is known to have no records.
 func (b *binder) isEmpty(topic string) bool {
 	_, starts, errStarts := b.offsets(topic, client.TimestampEarliest)
@@ -47,18 +62,34 @@ func (b *binder) isEmpty(topic string) bool {
 	return cmp.Or(errStarts, err) == nil && slices.Equal(starts, ends)
 }
 
-// correctsKey reports whether only the new declaration reads the keys of the newest records.
-func (b *binder) correctsKey(old, next sql.Source) bool {
+// corrects reports whether only the new declaration reads the keys, or the values, of the newest records.
+func (b *binder) corrects(old, next sql.Source, reads func(sql.Source, []sql.Record) bool) bool {
 	if !b.may(access.Read, topicNamed(next.Topic)) {
 		return false
 	}
 	records, err := b.sampler.newest(next.Topic, fitTime)
-	return err == nil && !b.readsKeys(old, records) && b.readsKeys(next, records)
+	return err == nil && !reads(old, records) && reads(next, records)
 }
 
 func (b *binder) readsKeys(s sql.Source, records []sql.Record) bool {
 	m, err := s.Fit(b.formats, records)
 	return err == nil && m.KeyErr == nil
+}
+
+func (b *binder) readsValues(s sql.Source, records []sql.Record) bool {
+	m, err := s.Fit(b.formats, records)
+	return err == nil && m.ValueErr == nil
+}
+
+// valueWarning is for all changes that are not known to keep the values. Inferred types were only a guess.
+func valueWarning(old, next *source) string {
+	changes := valueChanges(old.Source, next.Source)
+	if len(changes) == 0 || old.Inferred {
+		return ""
+	}
+	return "the records of " + next.called() + " are not converted, but " + strings.Join(changes, ", and ") + ". Unless they were written " +
+		"so, existing rows have wrong values or are missing. In that case run the former declaration again before any write; then copy the " +
+		"rows to a new " + kindOf(next.Table) + " with INSERT INTO … SELECT and casts"
 }
 
 // describedKey returns a text such as "(id INT) in the format KAFKA".
@@ -72,8 +103,15 @@ func describedKey(s sql.Source) string {
 
 func keyWarning(old, next *source) string {
 	was, is := describedKey(old.Source), describedKey(next.Source)
-	if was == is {
+	switch {
+	case was == is || renamesKey(old, next):
 		return ""
+	case reordersKey(old.Source, next.Source) && !old.Table:
+		return ""
+	case reordersKey(old.Source, next.Source):
+		return "the key of " + next.called() + " was " + was + ", and is now written in another order. Existing rows are read as before, but " +
+			"an INSERT of an existing key gives it other bytes, so consumers see two keys, and a deleted row may return after compaction; " +
+			"keep the key columns in their former order"
 	}
 	if !old.Table {
 		return streamKeyWarning(old, next)
@@ -145,7 +183,7 @@ func columnsBeyond(s, other *source) (names []string) {
 }
 
 // updatable reports whether UPDATE can change the records of an earlier declaration.
-func (s *source) updatable() bool { return s.Table && s.ValueFormat == sqlsource.JSONFormat }
+func (s *source) updatable() bool { return s.Table && hasNamedValues(s.Source) }
 
 // nameInStatement returns the name by which a statement finds a source.
 func (s *source) nameInStatement() string {
@@ -166,8 +204,7 @@ func quotedNames(names []string) string {
 
 func renameWarning(old, next *source) string {
 	added, dropped := columnsBeyond(next, old), columnsBeyond(old, next)
-	byPosition := next.Unwrapped || next.ValueFormat == "DELIMITED" || next.ValueFormat == sqlsource.KafkaFormat
-	if len(added) == 0 || len(dropped) == 0 || byPosition {
+	if len(added) == 0 || len(dropped) == 0 || !hasNamedValues(next.Source) {
 		return ""
 	}
 	advice := "declare the former name again, and give the new one in a view"

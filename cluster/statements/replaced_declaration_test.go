@@ -3,6 +3,7 @@
 package statements_test
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/statements/schemaformat"
+	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -68,6 +71,94 @@ func TestReplacedColumnsWarn(t *testing.T) {
 
 		w.do(inPostgres + "CREATE TABLE log (n int); INSERT INTO log VALUES (1)")
 		w.warns("CREATE OR REPLACE TABLE log (n int, m int DEFAULT 1)", "read them with coalesce", true)
+	})
+}
+
+// Goal: only changes that keep the values pass without a warning. Method: each pair of declarations over one row. The safe ones must
+// show the same text.
+func TestReplacedValuesWarn(t *testing.T) {
+	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
+		const delimited, kafka, avro = "VALUE_FORMAT = 'DELIMITED'", "VALUE_FORMAT = 'KAFKA'", "VALUE_FORMAT = 'AVRO'"
+		for i, c := range []struct{ from, values, to, with, warning string }{
+			{"v date", "'2024-03-01'", "v timestamp", "", "v is read as timestamp without time zone instead of date"},
+			{"v timestamptz", "'2024-03-01'", "v text", "", "v is read as text"},
+			{"v timestamptz", "'2024-03-01'", "v timestamp", "", "v is read as"},
+			{"v bytea", "'abc'", "v text", "", "v is read as"},
+			{"v date[]", "'{2024-03-01}'", "v int[]", "", "v is read as"},
+			{"v numeric(5,2)", "1.25", "v numeric(5,1)", "", "v is read as"},
+			{"v bigint", "1", "v double precision", "", "v is read as"},
+			{"v int", "1", "v date", kafka, "v is read as"},
+			{"v int, u int", "1, 2", "u int, v int", delimited, "u gets the field of v"},
+			{"v int", "1", "v bigint", "", ""}, {"v smallint", "1", "v int", "", ""}, {"v int", "1", "v text", "", ""},
+			{"v bigint", "1", "v numeric", "", ""}, {"v numeric(5,2)", "1.25", "v numeric(9,2)", "", ""}, {"v int[]", "'{1}'", "v bigint[]", "", ""},
+			{"v varchar(5)", "'a'", "v text", "", ""}, {"v text", "'a'", "v varchar(9)", "", ""}, {"v boolean", "true", "v text", "", ""},
+			{"v uuid", "gen_random_uuid()", "v text", "", ""}, {"v int, u int", "1, 2", "u int, v int", "", ""},
+			{"v int, u int", "1, 2", "v bigint, renamed int", delimited, ""}, {"v int", "1", "v bigint", avro, ""},
+		} {
+			name := fmt.Sprint("t", i)
+			declare := func(columns string) string {
+				return "CREATE OR REPLACE TABLE " + name + " (id int PRIMARY KEY, " + columns + ") WITH (" + cmp.Or(c.with, "PARTITIONS = 1") + ")"
+			}
+			w.do(inPostgres + declare(c.from) + "; INSERT INTO " + name + " VALUES (1, " + c.values + ")")
+			read := inPostgres + "SELECT v::text FROM " + name
+			before, err := w.ask(read)
+			w.ok(err)
+			if w.warns(declare(c.to), cmp.Or(c.warning, "warning"), c.warning != ""); c.warning == "" {
+				w.rows(read, fmt.Sprint(before.rows))
+			}
+		}
+		w.warns("CREATE OR REPLACE TABLE t0 (id int PRIMARY KEY, v timestamp) WITH (KAFKA_TOPIC = 't1')", "former rows stay in topic t0", true)
+		w.warns("CREATE OR REPLACE TABLE t3 (id int PRIMARY KEY, v text) WITH ("+kafka+")", "in another format", true)
+
+		const former = "TABLE price (id int PRIMARY KEY, v numeric(5,2), n int)"
+		w.do(inPostgres + "CREATE " + former + "; INSERT INTO price VALUES (1, 1.25, 1)")
+		w.warns("CREATE OR REPLACE TABLE price (id int PRIMARY KEY, v int, n int)", "with OR REPLACE: CREATE "+former, true)
+		w.warns("CREATE OR REPLACE "+former, "warning", false)
+	})
+}
+
+// Goal: a key's name and the order of columns cause a warning only where they matter. Method: such changes. Another order within a
+// table's key keeps the rows, but gives one key two spellings.
+func TestRenamedAndReorderedKeys(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + `CREATE STREAM s (a int KEY, v int); INSERT INTO s VALUES (1, 2);
+			CREATE STREAM two (a int KEY, b int KEY, v int); INSERT INTO two VALUES (1, 2, 3);
+			CREATE TABLE t (a int, b int, v int, PRIMARY KEY (a, b)); INSERT INTO t VALUES (1, 2, 3)`)
+		w.warns("CREATE OR REPLACE STREAM s (renamed int KEY, v int)", "warning", false)
+		w.rows("SELECT renamed, v FROM s", "[1,2]")
+		w.warns("CREATE OR REPLACE STREAM two (v int, b int KEY, a int KEY)", "warning", false)
+		w.rows("SELECT a, b, v FROM two", "[1,2,3]")
+		w.warns("CREATE OR REPLACE TABLE t (v int, a int, b int, PRIMARY KEY (b, a))", "warning", false)
+		w.warns("CREATE OR REPLACE TABLE t (v int, b int, a int, PRIMARY KEY (a, b))", "Existing rows are read as before", true)
+		w.rows("SELECT a, b, v FROM t", "[1,2,3]")
+		w.do("INSERT INTO t (a, b, v) VALUES (1, 2, 4)")
+		records := w.records("t")
+		w.equal(string(records[0].Key)+string(records[1].Key), `{"a":1,"b":2}{"b":2,"a":1}`)
+	})
+}
+
+// Goal: UPDATE changes a record of an earlier schema unless that loses something. Method: add a column in each format, and fill it as
+// advised. The controls leave out a column and a nested field.
+func TestUpdateOfEarlierSchema(t *testing.T) {
+	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
+		for _, format := range []string{"AVRO", "PROTOBUF", "JSON_SR"} {
+			declare := func(name, columns string) string {
+				return inPostgres + "CREATE OR REPLACE TABLE " + name + " (id int PRIMARY KEY, " + columns + ") WITH (VALUE_FORMAT = '" + format + "');"
+			}
+			name := "t_" + strings.ToLower(format)
+			const columns = "n int, s text, at timestamp, d numeric(5,2)"
+			w.do(declare(name, columns) + "INSERT INTO " + name + " VALUES (1, 2, NULL, '2024-01-01 00:00:00.000001', 1.25)")
+			w.do(w.advised(w.do(declare(name, columns+", e int DEFAULT 5")), "UPDATE"))
+			w.rows(inPostgres+"SELECT n, s, at::text, d, e FROM "+name, `[2,null,"2024-01-01 00:00:00.000001",1.25,5]`)
+			w.do(declare(name+"_a", "n int, m int") + "INSERT INTO " + name + "_a VALUES (1, 2, 3);" + declare(name+"_a", "n int"))
+			if _, err := w.try("UPDATE " + name + "_a SET n = 4"); err == nil {
+				t.Errorf("%s has lost a field", format)
+			}
+		}
+		const avro = " WITH (KAFKA_TOPIC = 'x', PARTITIONS = 1, VALUE_FORMAT = 'AVRO');"
+		w.do("CREATE TABLE x (id INT PRIMARY KEY, n INT, s STRUCT<a INT, b INT>)" + avro + "INSERT INTO x VALUES (1, 2, STRUCT(a := 3, b := 4))")
+		w.do("CREATE OR REPLACE TABLE x (id INT PRIMARY KEY, n INT, s STRUCT<a INT>, e INT)" + avro)
+		w.rejects("UPDATE x SET n = 3", "0A000", "that the columns do not hold")
 	})
 }
 
@@ -145,6 +236,27 @@ func TestTruncatedKeyIsRefused(t *testing.T) {
 		w.hasState(err, "22008")
 		w.warns("INSERT INTO k VALUES ("+fine+")", "warning: a key is truncated", true)
 		w.do(inPostgres + "CREATE TABLE rounded (a timestamp(3) PRIMARY KEY, v int); INSERT INTO rounded VALUES (" + fine + ") RETURNING a")
+	})
+}
+
+// Goal: a stream's key loses its microseconds only with a warning. Method: each kind of write, with and without them.
+func TestTruncatedStreamKeyWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const warning = "warning: a key is truncated"
+		w.do("CREATE STREAM s (a TIMESTAMP KEY, v INT) WITH (PARTITIONS = 1)")
+		w.warns("INSERT INTO s VALUES ('2024-01-01 00:00:00.001', 1)", "warning", false)
+		w.warns("INSERT INTO s VALUES ('2024-01-01 00:00:00.000001', 1)", warning, true)
+		w.warns("INSERT INTO s VALUES ('2024-01-01 00:00:00.000001', 1) RETURNING a", warning, true)
+		loaded, err := w.m.SQL().Load(w.ctx, statements.Request{Who: w.who, Text: "s", Dialect: syntax.Postgres}, statements.Load{
+			Into: syntax.Name{Text: "s"}, Rows: func([]row.Column) iter.Seq2[row.Row, error] {
+				return func(yield func(row.Row, error) bool) { yield(row.Row{row.FromMicros(1001), {}}, nil) }
+			},
+		})
+		w.ok(err)
+		w.has(loaded.Notes, warning)
+		w.do(inPostgres + "CREATE STREAM roomy (a timestamp KEY, v int) WITH (KEY_FORMAT = 'JSON')")
+		w.warns("INSERT INTO roomy VALUES ('2024-01-01 00:00:00.000001', 1)", "warning", false)
+		w.rows(inPostgres+"SELECT a::text FROM roomy", `["2024-01-01 00:00:00.000001"]`)
 	})
 }
 
