@@ -73,8 +73,22 @@ func withKey(s *source, key string) (*syntax.Create, error) {
 	if err != nil {
 		return nil, err
 	}
+	if why := repeatedKey(c); why != "" {
+		return nil, withState(duplicateColumn, errors.New(why))
+	}
 	c.Name = exactName(s.Name, c.Name.Pos)
 	return c, nil
+}
+
+// repeatedKey describes a column that PRIMARY KEY (…) has twice, or returns "".
+func repeatedKey(c *syntax.Create) string {
+	for _, d := range c.Columns {
+		isIt := func(n syntax.Name) bool { return n.Matches(d.Name.Text) }
+		if first := slices.IndexFunc(c.KeyOrder, isIt); first >= 0 && slices.ContainsFunc(c.KeyOrder[first+1:], isIt) {
+			return "the primary key has the column " + syntax.QuoteName(d.Name.Text) + " twice; write it once, or name the column that is meant"
+		}
+	}
+	return ""
 }
 
 func (b *binder) mayAddKey(s *source) error {

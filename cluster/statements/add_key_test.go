@@ -71,3 +71,12 @@ func TestInsertWithoutLeaderWarns(t *testing.T) {
 		w.rows(inPostgres+"SELECT sum(id) FROM t", "[15]")
 	})
 }
+
+// Goal: a column that a key repeats is not passed over in silence. Method: both statements that take a list of columns.
+func TestRepeatedKeyColumn(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.warns("CREATE TABLE a (id int, n int, PRIMARY KEY (id, id))", "warning: the primary key has the column id twice", true)
+		w.warns("CREATE TABLE b (id int, n int, v int, PRIMARY KEY (n, id))", "warning", false)
+		w.rejects(inPostgres+"CREATE TABLE c (id int, n int); ALTER TABLE c ADD PRIMARY KEY (id, n, ID)", "42701", "id twice")
+	})
+}

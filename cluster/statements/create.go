@@ -47,6 +47,9 @@ func (b *binder) create(c *syntax.Create) error {
 	}) {
 		return syntax.Codef(notSupported, c.Constraints[0].Pos, "the result of a query has no constraints; leave them out")
 	}
+	if why := repeatedKey(c); why != "" { // release 0.3.0 has accepted it
+		b.remark(warningPrefix+"%s", why)
+	}
 	if c.Query != nil {
 		return b.derive(c, c, old)
 	}

@@ -11,6 +11,10 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/pgcatalog"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -32,19 +36,23 @@ func (b *binder) expectExternal(c *syntax.Create) error {
 			"type of that name", syntax.QuoteName(c.Name.Text)).WithHint("start its connector or its application first; for an ordinary "+
 			"table, leave the option out"))
 	}
-	var expected, present []string
-	for _, column := range c.Columns {
-		expected = append(expected, column.Name.Text)
+	var present []string
+	columns := visibleColumns(s)
+	for _, column := range columns {
+		present = append(present, syntax.QuoteName(column.Name)+" "+pgtext.TypeName(column.Type))
 	}
-	for _, column := range visibleColumns(s) {
-		present = append(present, column.Name)
-	}
-	if !slices.EqualFunc(expected, present, strings.EqualFold) {
+	if !slices.EqualFunc(c.Columns, columns, isColumnAsDumped) {
 		b.remark(warningPrefix+"%s is external, and keeps its columns (%s); change them in its database or application", called(s),
-			quotedNames(present))
+			strings.Join(present, ", "))
 	}
 	b.say("%s is there already", called(s))
 	return nil
+}
+
+// isColumnAsDumped compares types as the catalog shows them, such as jsonb for a STRUCT.
+func isColumnAsDumped(d syntax.ColumnDefinition, c sql.Column) bool {
+	sameDigits := c.Type.Kind != row.Decimal || d.Type.Equal(c.Type)
+	return strings.EqualFold(d.Name.Text, c.Name) && pgcatalog.Describe(d.Type).OID == pgcatalog.Describe(c.Type).OID && sameDigits
 }
 
 // expectKey accepts ADD PRIMARY KEY for the key that an external table has.

@@ -24,7 +24,8 @@ func TestExternalTablesAreOnlyChecked(t *testing.T) {
 
 		const everyType = `(a inet, b cidr, c money, d "char", e name, f oid, g character(3), h character varying(3)[], i json, j jsonb,
 			k uuid, l interval, m numeric(5,2), n real, o smallint, p bytea, q time without time zone, r timestamp with time zone)`
-		w.warns("CREATE TABLE eu.sales "+everyType+external, "keeps its columns (id, amount)", true)
+		w.warns("CREATE TABLE eu.sales "+everyType+external, "keeps its columns (id bigint, amount bigint)", true)
+		w.warns("CREATE TABLE eu.sales (id bigint, amount text)"+external, "keeps its columns", true)
 		w.rejects(inPostgres+"ALTER TABLE eu.sales ADD PRIMARY KEY (amount)", "42P16", "another primary key")
 		for _, name := range []string{"eu.missing", "missing", "public.sales"} {
 			w.rejects(inPostgres+"CREATE TABLE "+name+" (id int)"+external, "42P01", "start its connector")

@@ -15,7 +15,8 @@ import (
 
 const lacksRows = "warning: the result lacks the rows"
 
-// Goal: a write acts on all committed rows of the sources that it only reads. Method: a stranger hides some, for a second or for good.
+// Goal: a write acts on all committed rows of the sources that it only reads. Method: a stranger hides some for a second, and a load
+// for longer.
 func TestWritesSeeHiddenSources(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(fmt.Sprintf(racedTable, "src", 1) + fmt.Sprintf(racedTable, "dst", 1) + "INSERT INTO src VALUES ('a', 1)")
@@ -26,12 +27,14 @@ func TestWritesSeeHiddenSources(t *testing.T) {
 		w.gives("SELECT * FROM dst", `["a",100 "b",2]`)
 
 		const prune = inPostgres + "DELETE FROM dst WHERE id NOT IN (SELECT id FROM src)"
-		w.ok(w.m.Client().Transact(w.ctx, "stranger", func(tx *client.Tx) error {
-			_, err := tx.Produce(w.ctx, client.Record{Topic: "src", Key: []byte("held")})
-			w.do("INSERT INTO src VALUES ('c', 3); INSERT INTO dst VALUES ('c', 3)")
-			w.rejects(prune, "55P03", "still open in src/0")
-			return err
-		}, client.TransactionTimeout(5*time.Minute)))
+		_, err := w.load("src", rowsOfAWave+1, func(i int) {
+			if i == rowsOfAWave {
+				w.produce(client.Record{Topic: "src", Key: []byte("c"), Value: []byte(`{"n":3}`)})
+				w.do("INSERT INTO dst VALUES ('c', 3)")
+				w.rejects(prune, "55P03", "still open in src/0")
+			}
+		})
+		w.ok(err)
 		w.equal(w.do(prune).Rows, "0")
 	})
 }

@@ -203,7 +203,7 @@ func (p *parser) markKey(c *Create, key []Name) {
 			p.fail(name.Pos, "the key names %s, which is not among the columns", shown(name.Text))
 			return
 		}
-		if i < last {
+		if i < last || c.Columns[i].Key {
 			c.KeyOrder = key
 		}
 		c.Columns[i].Key, last = true, i

@@ -67,7 +67,7 @@ type Create struct {
 	//
 	// Unstable: it is for the engine.
 	Constraints []Constraint
-	// KeyOrder is the list of PRIMARY KEY (b, a) if Columns has them in another order, and otherwise nil.
+	// KeyOrder is the list of PRIMARY KEY (b, a) if Columns has them in another order or it repeats one, and otherwise nil.
 	//
 	// Unstable: it is for the engine.
 	KeyOrder []Name

@@ -90,7 +90,9 @@ func (w *Writer) Withholds(ctx context.Context, topic broker.Topic, ends, highWa
 		return false, err
 	}
 	for i, p := range behind {
-		holdsBack := func(a state.Active) bool { return a.Open >= 0 && a.Open <= ends[p] && (unlisted || listed.lasting[a.ID]) }
+		holdsBack := func(a state.Active) bool {
+			return a.Open >= 0 && a.Open <= ends[p] && (unlisted || listed.lasting[a.ID])
+		}
 		if !slices.ContainsFunc(producers[i], holdsBack) {
 			continue
 		}
