@@ -50,4 +50,7 @@ type Operator interface {
 	// LastLook returns the warnings about promoted topics, for a mirror that is about to be removed. It changes nothing, and soon gives up on
 	// a source that does not respond. With an error it returns those that it has found.
 	LastLook(ctx context.Context, stored connect.Resume) ([]string, error)
+	// Unwatched returns the warnings about groups and topics that need neither a task nor the other cluster; LastLook includes them. It
+	// changes nothing, and works without settings. With an error it returns those that it has found.
+	Unwatched(ctx context.Context, stored connect.Resume) ([]string, error)
 }

@@ -87,6 +87,10 @@ func (a requester) lastWarnings(ctx context.Context, name string) (warnings []st
 	if hasPromoted {
 		warnings, err = a.lastLook(ctx, m)
 	}
+	if !hasPromoted || err != nil && len(warnings) == 0 {
+		warnings = a.unwatchedWarnings(ctx, m)
+	}
+	found := warnings
 	// The watch says that its warnings end with the removal. A complete look has found them again if they still hold.
 	endsNow, looked := "`millstream mirror rm "+name+"`", hasPromoted && err == nil
 	for _, p := range mirrorstatus.Sum(in).Problems {
@@ -96,7 +100,8 @@ func (a requester) lastWarnings(ctx context.Context, name string) (warnings []st
 			warnings = append(warnings, p.What+", and is no longer watched: "+p.Remedy)
 		case p.Kind == mirror.ProblemStopped, p.Kind == mirror.ProblemWaiting && hasPromoted,
 			p.Kind == mirror.ProblemWarning && !isRechecked:
-			if !slices.Contains(warnings, p.What) {
+			// A task may add when its warning ends.
+			if !slices.ContainsFunc(found, func(text string) bool { return strings.HasPrefix(p.What, text) }) {
 				warnings = append(warnings, p.What)
 			}
 		}

@@ -117,6 +117,9 @@ func (a requester) mirrorStatuses(ctx context.Context, mirrors []knownMirror) (a
 		if !a.owns(m.owner) { // the owner may list the source anyway, and must see which topic it lacks a permission for
 			in.Hidden = func(topic string) bool { return !a.may(access.Describe, topic) }
 		}
+		if isUnwatched(in) {
+			in.Warnings = slices.Concat(in.Warnings, a.unwatchedWarnings(ctx, m))
+		}
 		in.Missed = a.w.missed.load()
 		s := mirrorstatus.Sum(in)
 		if s.LagUnknown > 0 || a.w.missed.lacksAny(m.topics) {

@@ -109,6 +109,8 @@ func (m leakyMirror) LastLook(context.Context, connect.Resume) ([]string, error)
 	return []string{"the last look finds " + m.leak()}, nil
 }
 
+func (m leakyMirror) Unwatched(context.Context, connect.Resume) ([]string, error) { return nil, nil }
+
 func (w world) mirrors() worker.Mirrors { return worker.MirrorsOf(w.api()) }
 
 func (w world) mirrorStatus() string { return w.json(w.mirrors().Status(w.ctx, w.who, "old")) }

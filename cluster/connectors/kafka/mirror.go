@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/schemasync"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -28,6 +29,9 @@ func Mirror() connect.Plugin {
 		},
 		Validate: func(c connect.Config) []connect.Problem {
 			_, problems := newSelection(c)
+			if _, err := new(pattern.Budget).Whole(c[site.KeyGrowthUnchecked]); err != nil {
+				problems = append(problems, connect.Problemf(site.KeyGrowthUnchecked, "%v", err)...)
+			}
 			return slices.Concat(problems, validateConnection(c), schemasync.Validate(c))
 		},
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
@@ -49,6 +53,7 @@ func mirrorKeys() []connect.Key {
 		{Name: "groups.exclude", Default: `console-consumer-.*|_.*`, Doc: "groups to exclude from that expression"},
 		{Name: site.KeyACLs, Type: connect.Bool, Default: "false", Doc: "copy ACLs"},
 		{Name: site.KeyQuotas, Type: connect.Bool, Default: "false", Doc: "copy client quotas"},
+		{Name: site.KeyGrowthUnchecked, Doc: "a regular expression for the compacted topics whose added partitions need no warning"},
 		{Name: site.KeyBytesPerSecond, Type: connect.Int, Default: "0", Doc: "the most that all tasks together fetch; 0: no limit"},
 		{
 			Name: site.KeyRefresh, Type: connect.Duration, Default: "5000", Min: 50,

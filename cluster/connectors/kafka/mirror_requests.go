@@ -78,11 +78,25 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) ([]str
 	ctx, cancel := context.WithTimeout(ctx, cutover.ForcedTimeout+cutover.LastLookTime)
 	defer cancel()
 	defer m.connectBriefly(ctx, env)()
-	committed, undecided, groupsErr := metasync.LateGroups(ctx, env) // first, since a silent cluster takes all the time
+	unwatched, groupsErr := metasync.Unwatched(ctx, env) // first, since a silent cluster takes all the time
 	warnings, err := cutover.LastLook(ctx, env)
-	warnings = slices.Concat(warnings, committed, undecided)
+	warnings = slices.Concat(warnings, unwatched)
 	redactAll(warnings)
 	return warnings, redacted(errors.Join(err, groupsErr))
+}
+
+// Unwatched implements mirror.Operator.
+func (m *mirrorTask) Unwatched(ctx context.Context, stored connect.Resume) ([]string, error) {
+	if len(m.task.Config) == 0 { // the stored marks say what was selected
+		m.task.Config = connect.Config{"source.topics.regex": ".*", "groups.regex": ".*"}
+	}
+	env, err := m.env(stored)
+	if err != nil {
+		return nil, err
+	}
+	warnings, err := metasync.Unwatched(ctx, env)
+	redactAll(warnings)
+	return warnings, redacted(err)
 }
 
 // connectBriefly leaves env without a client if the other cluster does not respond at once. The result ends the client.

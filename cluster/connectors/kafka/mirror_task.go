@@ -91,7 +91,10 @@ func (m *mirrorTask) Open(ctx context.Context, from connect.Resume) error {
 		return err
 	}
 	if err := m.connect(ctx, env); err != nil {
-		return withAdvice(ctx, env, err)
+		if advice := cutover.Advice(env); advice != "" {
+			return fmt.Errorf("%w; %s", err, advice)
+		}
+		return err
 	}
 	m.positions = newPositionWriter(m.task, from)
 	env.Store = m.positions.store
@@ -105,28 +108,6 @@ func (m *mirrorTask) Open(ctx context.Context, from connect.Resume) error {
 		m.running.Go(func() { m.run(p) })
 	}
 	return nil
-}
-
-// withAdvice completes the error of a task that cannot connect. No part runs then, so only that error can name a group that may have
-// skipped records.
-func withAdvice(ctx context.Context, env *site.Env, err error) error {
-	if advice := cutover.Advice(env); advice != "" {
-		err = fmt.Errorf("%w; %s", err, advice)
-	}
-	if !env.Leads() {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, cutover.ForcedTimeout)
-	defer cancel()
-	committed, _, _ := metasync.LateGroups(ctx, env) // the next attempt looks again
-	if len(committed) == 0 {
-		return err
-	}
-	first := committed[0]
-	if more := len(committed) - 1; more > 0 {
-		first = fmt.Sprintf("%s (and %s, which `millstream mirror rm` prints)", first, site.Count(more, "such warning"))
-	}
-	return fmt.Errorf("%s. Also, %w", first, err)
 }
 
 func (m *mirrorTask) run(p site.Part) {

@@ -43,7 +43,7 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 	}
 	if err != nil && !errors.Is(err, metasync.ErrBehind) && len(p.mirrored()) > 0 {
 		p.warnings = append(p.warnings, fmt.Sprintf("topics, settings and groups may be as old as the mirror's last refresh: %v", err))
-		p.warnings = append(p.warnings, p.doubtfulGroups(ctx, err)...)
+		p.warnings = append(p.warnings, p.storedDoubts(ctx, err)...)
 	}
 	standings, err := p.standings(ctx)
 	if err != nil {
@@ -68,11 +68,11 @@ func (p *promotion) forced(ctx context.Context) (mirror.Promoted, error) {
 	return result, err
 }
 
-// doubtfulGroups names the groups whose offsets are older than the last refresh or came late, unless its failure has named them.
-func (p *promotion) doubtfulGroups(ctx context.Context, failure error) []string {
+// storedDoubts returns what the last refresh has found doubtful about groups and topics, unless a failure has named it.
+func (p *promotion) storedDoubts(ctx context.Context, failure error) []string {
 	ctx, cancel := context.WithTimeout(ctx, ForcedTimeout)
 	defer cancel()
-	return slices.DeleteFunc(metasync.DoubtfulGroups(ctx, p.env, p.mirrored()), func(warning string) bool {
+	return slices.DeleteFunc(metasync.Doubts(ctx, p.env, p.mirrored()), func(warning string) bool {
 		return strings.Contains(failure.Error(), warning)
 	})
 }
@@ -163,6 +163,6 @@ func addLag(t *mirror.PromotedTopic, s copier.Standing) {
 		t.LagRecords, t.LagKnownMs = lag, checked.UnixMilli()
 	}
 	if t.LagRecords == 0 && !slices.ContainsFunc(s.Partitions, func(p copier.PartitionStanding) bool { return !p.CaughtUp() }) {
-		t.LagKnownMs = 0 // this request has seen that nothing is missing, so there is no age
+		t.LagKnownMs = 0 // this request has seen that there is no lag, so there is no age
 	}
 }

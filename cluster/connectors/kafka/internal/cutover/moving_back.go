@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/reverse"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -46,7 +47,7 @@ func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 				p.env.Task.Connector)
 	}
 	if len(reversed) > 0 {
-		p.warnings = append(p.warnings, createdHere(p.env)...)
+		p.warnings = slices.Concat(p.warnings, p.returningGroups(ctx, reversed), createdHere(p.env))
 	}
 	if others := matching(p.topics, func(t mirror.Topic) bool { return !isReversed(t) }); len(others) > 0 {
 		p.warnings = append(p.warnings, "not checked, because their way back has ended before or never began: "+joined(namesOf(others), ", "))
@@ -62,6 +63,12 @@ func (p *promotion) endReverse(ctx context.Context) (mirror.Promoted, error) {
 	result.Warnings = slices.Concat(firstOf(missing, maxNamed), p.warnings)
 	p.addEnds(ctx, result.Topics)
 	return result, err
+}
+
+func (p *promotion) returningGroups(ctx context.Context, reversed []mirror.Topic) []string {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return metasync.ReturningGroups(ctx, p.env, reversed)
 }
 
 // addEnds leaves out a topic with a partition that cannot be read.

@@ -36,6 +36,14 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 			p.issues.add(i, name)
 		}
 	}
+	isLog := func(name string) bool {
+		return !strings.Contains(settings[name].values[config.KeyCleanupPolicy].value, "compact")
+	}
+	for name, grown := range p.readGrowths(ctx, slices.DeleteFunc(slices.Clone(names), isLog)) {
+		if grown {
+			p.issues.add(unorderedGrowth, name)
+		}
+	}
 	planned := p.measure(ctx, names)
 	for i, t := range planned {
 		values := settings[t.Name].values

@@ -28,7 +28,6 @@ var startedEarly = issue{
 	kind: kindGroup, what: "it was used here before its offsets were copied, so its consumers began by auto.offset.reset, and may have " +
 		"skipped or repeated records",
 	remedy: "stop them, run `millstream group delete GROUP`, and start them when `millstream group lag GROUP` shows the copied offsets; " +
-		"after a promotion nothing is copied, so give it its offsets of the other cluster with `millstream group reset` instead; " +
 		"if it is meant to begin anew here, " + excludeGroup,
 }
 
@@ -62,7 +61,8 @@ func (g *groupPass) checkStart(here mirror.Group, c comparison) {
 			continue
 		}
 		mark := topicMark(t.ID)
-		if isUnrecorded := !marks[mark] && !g.dry && !g.final && !here.Share; isUnrecorded { // a crash has followed its first copy
+		// A crash has followed its first copy, or a promotion has just made it or raced with it.
+		if isUnrecorded := !marks[mark] && !g.dry && !here.Share; isUnrecorded {
 			marks[latePrefix+mark] = true
 		}
 		marks[mark] = true
@@ -73,7 +73,7 @@ func (g *groupPass) checkStart(here mirror.Group, c comparison) {
 			delete(marks, mark)
 		}
 		if !marks[mark] && !here.Reserved {
-			g.issues.add(startedEarly, here.Name)
+			g.warnOfStart(startedEarly, here.Name, mark)
 		}
 	}
 	g.copiedTopics[here.Name] = marks
@@ -96,7 +96,7 @@ func (g *groupPass) checkEarlyOffsets(here mirror.Group, used map[partition]reco
 		case !hasOffsets[mark]: // the group was deleted
 			delete(marks, stored)
 		case !here.Reserved:
-			g.issues.add(startedEarly, here.Name)
+			g.warnOfStart(startedEarly, here.Name, mark)
 		}
 	}
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // ErrBehind is in the chain of an error of Finish if nothing is wrong but that groups are beyond the records that are copied so far.
@@ -58,6 +61,10 @@ func (p *pass) finish(ctx context.Context) error {
 	if err := p.copyTopics(ctx); err != nil || len(p.followed) == 0 {
 		return err
 	}
+	if err := p.rememberGrowths(ctx, map[record.TopicID]int{}); err != nil {
+		return err
+	}
+	p.nameGrowths(slices.Collect(maps.Values(p.followed)))
 	_, err := (&groupPass{pass: p, final: true}).run(ctx)
 	return err
 }

@@ -95,6 +95,8 @@ type groupPass struct {
 	listed       map[string]bool       // the groupKey of each group there; nil unless the listing is known to have some and lack none
 	unplaced     map[string]bool       // the topics of which some offset was not copied for lack of a partition's bounds
 
+	offsetsThere map[string]map[partition]committed // of the groups that were last examined together
+
 	marks         map[string]string // the topicMark of each followed topic
 	followedMarks topicMarks
 }
@@ -176,8 +178,10 @@ func (g *groupPass) examine(ctx context.Context, groups []sourceGroup) (due []du
 	}
 	local := g.env.Target.Groups.Describe(ctx, names)
 	readOffsets(ctx, g.env.Source, groups, g.followed, g.final)
+	g.offsetsThere = make(map[string]map[partition]committed, len(groups))
 	for i, there := range groups {
 		here := local[i]
+		g.offsetsThere[there.name] = there.offsets
 		if there.err != nil {
 			i := unreadable(kindGroup, "its offsets", "Describe on the group", there.err).blocking()
 			if there.unlisted && isDenied(there.err) {

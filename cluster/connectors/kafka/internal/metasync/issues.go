@@ -89,6 +89,16 @@ func (is issues) lines(chosen func(issue) bool) (lines []string) {
 	return lines
 }
 
+// allLines is lines for every issue, and names every subject.
+func (is issues) allLines() (lines []string) {
+	for _, i := range is.sorted() {
+		for names := range slices.Chunk(slices.Sorted(maps.Keys(is[i])), namesInWarning) {
+			lines = append(lines, subjects(i.kind, names, namesInWarning)+": "+i.text())
+		}
+	}
+	return lines
+}
+
 // doubts returns mirror.Progress.Doubts: the topics of which some partitions may be lacking.
 func (is issues) doubts() map[string]string {
 	all := map[string]string{}

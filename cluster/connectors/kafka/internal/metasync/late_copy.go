@@ -28,11 +28,13 @@ const (
 	lateShown = time.Hour
 )
 
+const startedInTime = "if its consumers start from a checkpoint, or only after `millstream group lag GROUP` has shown the copied " +
+	"offsets, nothing is wrong"
+
 var copiedLate = issue{
 	kind: kindGroup, what: "its offsets were first copied when later records were already here; a consumer that does not join it, such as " +
 		"Flink, and was started here before that has begun by auto.offset.reset, and may have skipped records",
-	remedy: "if its consumers start from a checkpoint, or only after `millstream group lag GROUP` has shown the copied offsets, " +
-		"nothing is wrong, and this warning ends within an hour; otherwise stop them, and give the group its offsets of the other " +
+	remedy: startedInTime + ", and this warning ends within an hour; otherwise stop them, and give the group its offsets of the other " +
 		"cluster with `millstream group reset`",
 }
 
@@ -63,7 +65,7 @@ func (g *groupPass) noteLate(d dueGroup, copied []mirror.OffsetCopy, ranges map[
 			g.lateGroup(d.name).ends[p] = end
 			g.copiedTopics[d.name][latePrefix+topicMark(o.ID)] = true
 			if g.final && d.simple {
-				g.issues.add(copiedLate, d.name)
+				g.warnOfStart(copiedLate, d.name, topicMark(o.ID))
 			}
 		}
 	}
@@ -97,7 +99,7 @@ func (g *groupPass) checkLate(ctx context.Context, there sourceGroup, here mirro
 			delete(marks, stored)
 		case marks[earlyPrefix+mark]: // it has the graver warning
 		case l.used[mark] || g.final && there.simple:
-			g.issues.add(copiedLate, here.Name)
+			g.warnOfStart(copiedLate, here.Name, mark)
 		}
 	}
 }
@@ -132,19 +134,48 @@ func (g *groupPass) readEnds(ctx context.Context, there sourceGroup, mark string
 	return there.err == nil
 }
 
+// warnOfStart adds copiedLate or startedEarly for a group in the topic with a mark. A promotion puts the offsets into the remedy, because
+// those of the other cluster may then be lost, or be replaced by the way back.
+func (g *groupPass) warnOfStart(i issue, group, mark string) {
+	if g.final {
+		s := suspect{copies: copies{}}
+		for p, there := range g.offsetsThere[group] {
+			if g.marks[p.topic] == mark {
+				s.topic, s.copies[p.number] = g.followed[p.topic], there.offset
+			}
+		}
+		if len(s.copies) > 0 {
+			i = withReset(i, s)
+		}
+	}
+	g.issues.add(i, group)
+}
+
+func withReset(i issue, s suspect) issue {
+	harmless := "if it is meant to begin anew here, nothing is wrong"
+	if i == copiedLate {
+		harmless = startedInTime
+	}
+	i.remedy = harmless + "; otherwise " + s.restart()
+	return i
+}
+
 // nameStoredStarts is for a promotion without the other cluster. It repeats what the last refresh has stored of a group.
 func (g *groupPass) nameStoredStarts(here mirror.Group) {
 	marks := strings.Fields(g.memory.note(groupKey(here.Name)))
 	if len(marks) == 0 || here.Reserved {
 		return
 	}
-	for _, o := range here.Offsets {
-		switch t, followed := g.followed[o.Topic]; {
+	for name, offsets := range offsetsByTopic(here) {
+		t, followed := g.followed[name]
+		mark := topicMark(t.ID)
+		s := suspect{topic: t, copies: parseCopies(g.memory.note(copiesKey(mark, here.Name)))}
+		switch s.observe(offsets); {
 		case !followed:
-		case slices.Contains(marks, earlyPrefix+topicMark(t.ID)):
-			g.issues.add(startedEarly, here.Name)
-		case slices.Contains(marks, latePrefix+topicMark(t.ID)) && !here.Joined:
-			g.issues.add(copiedLate, here.Name)
+		case slices.Contains(marks, earlyPrefix+mark):
+			g.issues.add(withReset(startedEarly, s), here.Name)
+		case slices.Contains(marks, latePrefix+mark) && !here.Joined:
+			g.issues.add(withReset(copiedLate, s), here.Name)
 		}
 	}
 }

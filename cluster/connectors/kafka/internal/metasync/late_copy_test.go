@@ -52,18 +52,24 @@ func TestLateCopy(t *testing.T) {
 	}
 }
 
-// Goal: a promotion names a late group that has yet to commit here. Method: a refresh makes the first copy, or the promotion does.
+// Goal: a promotion names a late group that has yet to commit here. Method: a refresh makes the first copy, or the promotion does,
+// in its last pass or an earlier one.
 func TestLateCopyInAPromotion(t *testing.T) {
-	for name, refreshed := range map[string]bool{"refresh": true, "promotion": false} {
+	for name, before := range map[string]func(*world){
+		"refresh": (*world).refresh, "last pass": func(*world) {}, "earlier pass": func(w *world) {
+			_, err := w.finish()
+			w.must(err)
+		},
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newGroupWorld(t)
 			w.fill("a", 20, 20)
-			if w.commit("g", "a", 5, ""); refreshed {
-				w.refresh()
-			}
+			w.commit("g", "a", 5, "")
+			before(w)
 			warnings, err := w.finish()
 			w.must(err)
 			w.equal("it warns", strings.Contains(warnings, "group g: its offsets were first copied"), "true")
+			w.equal("it has the offset", strings.Contains(warnings, backToFive), "true")
 		})
 	}
 }
@@ -75,6 +81,7 @@ func TestLateCopyWithoutTheSource(t *testing.T) {
 	w.commit("late", "a", 5, "")
 	w.commit("control", "a", 20, "")
 	w.refresh()
-	warnings := DoubtfulGroups(t.Context(), w.request(), []mirror.Topic{w.topic("a")})
+	warnings := Doubts(t.Context(), w.request(), []mirror.Topic{w.topic("a")})
 	w.equal("it warns", len(warnings) == 1 && strings.HasPrefix(warnings[0], "group late: its offsets were first copied"), "true")
+	w.equal("it has the offset", strings.Contains(warnings[0], backToFive), "true")
 }

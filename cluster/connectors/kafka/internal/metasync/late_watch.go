@@ -7,16 +7,16 @@ package metasync
 //	orders is late for the group, whose copy is 5      "0=5" is stored
 //	orders is promoted at 20                           the mark stays; the copy 20 would end it, since nothing could be skipped
 //	the group commits, and nobody has joined it        a warning for an hour, which names offset 5
-//	the mirror is removed before that commit           the removal names the group
+//	it is seen at or below offset 5                    the mark ends
+//	no task runs before that commit                    the status and the removal name the group; see unwatched.go
 //
 // A promotion cannot store a mark for a first copy that it makes itself. So the first look after it reviews all groups here, and marks
 // those with an offset that no refresh has recorded. If a commit has replaced that offset already, only the other cluster can tell the
-// group from a new one, so the review is repeated until it responds.
+// group from a new one. If that does not respond, the group is marked without copies, and its warning says that nobody can tell.
 
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -30,12 +30,6 @@ import (
 
 // reviewTimeout is how long a review waits for the other cluster.
 const reviewTimeout = 3 * time.Second
-
-var uncommitted = issue{
-	kind: kindGroup, what: "it has yet to commit here, and may have been copied after later records, which nothing watches from now on",
-	remedy: "a consumer that does not join it, such as Flink, and was started here before `millstream group lag GROUP` showed offsets may " +
-		"have skipped records: stop it before it commits, and start it without a checkpoint of that run; otherwise nothing is wrong",
-}
 
 // reviewKey exists from a topic's promotion until its groups have been reviewed.
 func reviewKey(mark string) string { return prefixLate + mark }
@@ -62,19 +56,19 @@ type lateWatch struct {
 	committed map[string]time.Time
 
 	issues    issues
-	undecided []string // the marked groups that have not committed
+	undecided issues // of the marked groups that have not committed
 
 	byName     map[string]mirror.Topic
 	marks      map[string]string // the topicMark of each topic
 	unreviewed map[string]bool   // by topic
-	unanswered bool              // the review has to be repeated
+	unanswered bool              // the other cluster has failed, and is not asked again
 	notes      map[string]string // to store
 	kept       map[string]bool   // the copiesKeys that are still needed
 }
 
 // run returns an error of reading the groups here apart from one of storing.
 func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
-	w.issues, w.notes, w.kept = issues{}, map[string]string{}, map[string]bool{}
+	w.issues, w.undecided, w.notes, w.kept = issues{}, issues{}, map[string]string{}, map[string]bool{}
 	w.byName, w.marks, w.unreviewed = map[string]mirror.Topic{}, map[string]string{}, map[string]bool{}
 	watched := topicMarks{}
 	for _, t := range w.topics {
@@ -96,8 +90,8 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 		return unread, err
 	}
 	return nil, w.memory.keepOnly(ctx, prefixLate, func(key string) bool {
-		mark, _, ofGroup := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
-		return !watched[mark] || w.kept[key] || !ofGroup && w.unanswered
+		mark, _, _ := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
+		return !watched[mark] || w.kept[key]
 	})
 }
 
@@ -148,7 +142,7 @@ func (w *lateWatch) storedMarks(group string) topicMarks {
 }
 
 // readThere returns the other cluster's offsets of the groups whose commits here may have replaced a copy that the promotion has made.
-func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[string]map[partition]committed {
+func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[string]sourceGroup {
 	var asked []sourceGroup
 	for _, g := range groups {
 		marks := w.storedMarks(g.Name)
@@ -165,21 +159,17 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 		defer cancel()
 		readOffsets(ctx, w.env.Source, asked, w.byName, false)
 	}
-	all := map[string]map[partition]committed{}
+	all := map[string]sourceGroup{}
 	for _, g := range asked {
-		all[g.name], w.unanswered = g.offsets, w.unanswered || g.err != nil && !isDenied(g.err)
+		all[g.name], w.unanswered = g, w.unanswered || g.err != nil && !isDenied(g.err)
 	}
 	return all
 }
 
 // check decides about each of a group's topics.
-func (w *lateWatch) check(here mirror.Group, there map[partition]committed) {
-	marks, offsets := w.storedMarks(here.Name), map[string][]mirror.GroupOffset{}
+func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
+	marks, offsets := w.storedMarks(here.Name), offsetsByTopic(here)
 	before := maps.Clone(marks)
-	for _, o := range here.Offsets {
-		offsets[o.Topic] = append(offsets[o.Topic], o)
-	}
-	isUndecided := false
 	for _, t := range w.topics {
 		mark := w.marks[t.Name]
 		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && (!w.unreviewed[t.Name] || len(offsets[t.Name]) == 0) {
@@ -193,11 +183,14 @@ func (w *lateWatch) check(here mirror.Group, there map[partition]committed) {
 			s.review(offsets[t.Name], marks[mark], there)
 		}
 		if s.late || s.early {
-			marks[mark] = marks[mark] || w.unreviewed[t.Name] // a repeated review does not find it again
+			marks[mark] = marks[mark] || w.unreviewed[t.Name]
 			w.judge(here, key, &s)
 		}
 		if marks[latePrefix+mark], marks[earlyPrefix+mark] = s.late, s.early; s.late || s.early {
-			w.notes[key], w.kept[key], isUndecided = s.copies.String(), true, isUndecided || !s.used && len(offsets[t.Name]) > 0
+			w.notes[key], w.kept[key] = s.copies.String(), true
+			if !s.used && len(offsets[t.Name]) > 0 && !isOfTasks(here) {
+				w.undecided.add(s.undecided(), here.Name)
+			}
 		} else {
 			delete(w.committed, key)
 		}
@@ -205,9 +198,14 @@ func (w *lateWatch) check(here mirror.Group, there map[partition]committed) {
 	if maps.DeleteFunc(marks, func(_ string, has bool) bool { return !has }); !maps.Equal(marks, before) {
 		w.notes[groupKey(here.Name)] = strings.Join(slices.Sorted(maps.Keys(marks)), " ")
 	}
-	if isUndecided && !isOfTasks(here) {
-		w.undecided = append(w.undecided, here.Name)
+}
+
+func offsetsByTopic(g mirror.Group) map[string][]mirror.GroupOffset {
+	offsets := map[string][]mirror.GroupOffset{}
+	for _, o := range g.Offsets {
+		offsets[o.Topic] = append(offsets[o.Topic], o)
 	}
+	return offsets
 }
 
 // isOfTasks reports whether a group's copies are those of an application or a query, which never begins by auto.offset.reset unnoticed.
@@ -218,6 +216,7 @@ func isOfTasks(g mirror.Group) bool {
 // judge warns of a suspect, or ends the suspicion.
 func (w *lateWatch) judge(here mirror.Group, key string, s *suspect) {
 	if s.topic.Mirrored() && w.examined[here.Name] != nil {
+		s.late = s.late && !s.isBack()
 		return
 	}
 	now := w.env.Task.Now()
@@ -230,14 +229,20 @@ func (w *lateWatch) judge(here mirror.Group, key string, s *suspect) {
 	if l := w.late[here.Name]; l != nil && !l.unknown[latePrefix+w.marks[s.topic.Name]] {
 		ends = l.ends
 	}
-	switch beginsAnew := s.early && !w.env.HasGroup(here.Name); { // the remedy of startedEarly
-	case here.Reserved || beginsAnew && !s.topic.Mirrored() || s.used && now.Sub(w.committed[key]) >= lateShown:
+	isOver := s.used && now.Sub(w.committed[key]) >= lateShown
+	isReversed := !s.topic.Mirrored() && s.topic.Promotion.Reverse // the end of the way back names the group again
+	switch beginsAnew := s.early && !w.env.HasGroup(here.Name); {  // the remedy of startedEarly
+	case here.Reserved || beginsAnew && !s.topic.Mirrored() || s.isBack() || isOver && !isReversed:
 		s.late, s.early = false, false
 	case beginsAnew:
 	case !s.early && (here.Joined || s.isHarmless(ends)):
 		s.late = false
-	case s.used:
-		w.issues.add(s.warning(), here.Name)
+	case s.used && !isOver:
+		warning := s.warning()
+		if isTask := w.memory.store != nil; isTask {
+			warning.remedy += "; this warning ends when the mirror sees that reset, or has run for an hour"
+		}
+		w.issues.add(warning, here.Name)
 	}
 }
 
@@ -261,34 +266,6 @@ func promotedWatch(ctx context.Context, env *site.Env, m *memory) (*lateWatch, e
 		mark, _, _ := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
 		return own[mark]
 	})
-}
-
-func uncheckedCommits(err error) error {
-	return fmt.Errorf("whether consumers have skipped records is unknown, because the groups here cannot be read: %w", err)
-}
-
-// LateGroups looks at the groups of the promoted topics once, for a mirror that cannot run or is about to be removed. It returns the
-// warnings of the status, and those about groups that have yet to commit. It stores nothing, and env.Source may be nil. With an error, some
-// may be missing.
-func LateGroups(ctx context.Context, env *site.Env) (committed, undecided []string, _ error) {
-	m := newMemory(env)
-	m.store = nil
-	w, err := promotedWatch(ctx, env, m)
-	if err != nil {
-		return nil, nil, err
-	}
-	unread, err := w.run(ctx)
-	if unread != nil {
-		err = uncheckedCommits(unread)
-	}
-	for some := range slices.Chunk(w.undecided, namesInWarning) {
-		found := issues{}
-		for _, name := range some {
-			found.add(uncommitted, name)
-		}
-		undecided = append(undecided, found.lines(everyIssue)...)
-	}
-	return w.issues.lines(everyIssue), limited(undecided), err
 }
 
 func everyIssue(issue) bool { return true }

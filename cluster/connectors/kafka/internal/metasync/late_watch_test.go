@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -80,6 +83,12 @@ func TestFirstCommitAfterThePromotion(t *testing.T) {
 				}
 				w.healthy()
 				w.refresh()
+				if topic := w.topic("a"); name == "reversed" {
+					named := ReturningGroups(t.Context(), w.request(), []mirror.Topic{topic})
+					w.equal("the end of the way back names it", strings.Contains(fmt.Sprint(named), backToFive), fmt.Sprint(!orderly))
+					w.must(w.Logs.Promote(t.Context(), topic, mirror.Promotion{}))
+					w.refresh()
+				}
 				w.restart()
 				w.rests()
 				w.healthy()
@@ -98,16 +107,10 @@ func TestFirstCopyByThePromotion(t *testing.T) {
 	}{
 		"a refresh precedes the commit": {5, (*world).refresh, true},
 		"none does":                     {5, func(*world) {}, true},
-		"the source responds later": {5, func(w *world) {
-			outage := w.fail(kmsg.OffsetFetch, kerr.UnknownServerError, kfake.Fault{})
-			w.commitHere()
-			w.refresh()
-			outage.Remove()
-		}, true},
-		"at the cut":             {20, (*world).refresh, false},
-		"at the cut, and faster": {20, func(*world) {}, false},
-		"a consumer joins":       {5, func(w *world) { w.refresh(); w.here.group("g").Joined = true }, false},
-		"a new group":            {-1, func(*world) {}, false},
+		"at the cut":                    {20, (*world).refresh, false},
+		"at the cut, and faster":        {20, func(*world) {}, false},
+		"a consumer joins":              {5, func(w *world) { w.refresh(); w.here.group("g").Joined = true }, false},
+		"a new group":                   {-1, func(*world) {}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newGroupWorld(t)
@@ -140,29 +143,98 @@ func TestEarlyStartAfterThePromotion(t *testing.T) {
 	w.warns("group g: ", "has found no offset here before the copy", backToFive)
 }
 
-// Goal: a removal names the groups that have committed, and those that have yet to, without the other cluster and without a write. Method:
-// no refresh follows the promotion; the control was copied at the cut.
-func TestLateGroups(t *testing.T) {
+// Goal: a commit that may have replaced the promotion's first copy is a warning if the other cluster cannot tell. Method: it fails in three
+// ways at the review. The control is a group that commits after the review.
+func TestReviewWithoutTheSource(t *testing.T) {
+	for name, lose := range map[string]func(*world){
+		"lost":          (*world).loseSource,
+		"denied":        func(w *world) { w.fail(kmsg.OffsetFetch, kerr.GroupAuthorizationFailed, kfake.Fault{}) },
+		"not connected": nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			const doubt = "group g: it has committed in topic a, and the mirror cannot tell whether it has skipped records"
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			w.commit("g", "a", 5, "")
+			w.cutOver(mirror.Promotion{})
+			if w.commitHere(); lose == nil {
+				env := w.request()
+				env.Source = nil
+				w.unwatched(env, doubt)
+				return
+			}
+			lose(w)
+			w.refresh()
+			w.here.set("new", mirror.GroupOffset{Topic: "a", Offset: 20})
+			w.refresh()
+			w.warns(doubt, "--to-time TIME")
+			w.Advance(lateShown)
+			w.refresh()
+			w.healthy()
+		})
+	}
+}
+
+// Goal: the warning ends for good once the group is back at its copies, and no sooner. Method: a reset too far, and then the right one.
+func TestResetEndsTheWarning(t *testing.T) {
+	for _, promoted := range []bool{false, true} {
+		t.Run(fmt.Sprint("promoted=", promoted), func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			w.commit("g", "a", 5, "")
+			if w.refresh(); promoted {
+				w.cutOver(mirror.Promotion{})
+			}
+			for _, offset := range []record.Offset{20, 6} {
+				w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: offset})
+				w.refresh()
+				w.warns("group g: ", "may have skipped records")
+			}
+			w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 5})
+			w.refresh()
+			w.commitHere()
+			w.refresh()
+			w.healthy()
+		})
+	}
+	half := suspect{copies: copies{0: 5, 1: 7}}
+	if half.observe([]mirror.GroupOffset{{Offset: 5}, {Partition: 1, Offset: 7, Copied: true}}); half.isBack() {
+		t.Error("a partition without a commit counts as reset")
+	}
+}
+
+// unwatched wants one warning for each pattern, in order.
+func (w *world) unwatched(env *site.Env, patterns ...string) {
+	w.t.Helper()
+	warnings, err := Unwatched(w.t.Context(), env)
+	w.must(err)
+	matches := func(warning, pattern string) bool { return regexp.MustCompile("^" + pattern).MatchString(warning) }
+	if !slices.EqualFunc(warnings, patterns, matches) {
+		w.t.Fatalf("got %q, want %q", warnings, patterns)
+	}
+}
+
+// Goal: without a task, the groups that have committed and those that have yet to are named with their copies, without the other cluster
+// and without a write. Method: no refresh follows the promotion; the control was copied at the cut.
+func TestUnwatchedGroups(t *testing.T) {
 	w := newGroupWorld(t)
 	w.fill("a", 20, 20)
 	w.commit("g", "a", 5, "")
 	w.commit("waiting", "a", 5, "")
 	w.commit("control", "a", 20, "")
 	w.refresh()
+	w.unwatched(w.request(), "groups g, waiting: it has yet to commit.*"+backToFive)
 	w.commit("last", "a", 5, "")
 	w.cutOver(mirror.Promotion{})
 	w.commitHere()
 	env, writes := w.env(), w.here.writes
 	env.Source = nil
-	committed, undecided, err := LateGroups(t.Context(), env)
-	w.must(err)
-	w.equal("the groups that have committed", len(committed), "1")
-	w.equal("g is named", strings.HasPrefix(committed[0], "group g: ") && strings.Contains(committed[0], backToFive), "true")
-	w.equal("the undecided", undecided, "[groups last, waiting: "+uncommitted.text()+"]")
+	w.unwatched(env, "group g: it has committed.*if you have reset it since.*"+backToFive+".*of that run$",
+		"groups last, waiting: it has yet to commit.*"+backToFive)
 	w.equal("writes", w.here.writes-writes, "0")
 
 	w.here.denied = errInjected
-	_, _, err = LateGroups(t.Context(), env)
+	_, err := Unwatched(t.Context(), env)
 	w.equal("the error", err, uncheckedCommits(errInjected).Error())
 	w.refresh()
 	w.warns("whether consumers have skipped records is unknown")

@@ -20,6 +20,7 @@ const (
 	prefixTopic = prefix + "topic/" // NAME: it was selected before all was promoted; the note is noteSelected or a promotedNote
 	prefixGroup = prefix + "group/" // a digest of a group's name; the note has topicMarks: of its copied offsets, early starts and late copies
 	prefixLate  = prefix + "late/"  // a topicMark: see reviewKey and copiesKey
+	prefixGrown = prefix + "grown/" // a topicMark: see growth.go
 	prefixACL   = prefix + "acl/"   // a digest of an ACL that the mirror has created
 	prefixQuota = prefix + "quota/" // a digest of an entity and a limit; the note has the values that the mirror may have set
 )

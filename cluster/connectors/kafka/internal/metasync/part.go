@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 const (
@@ -37,14 +38,16 @@ var startGuessed = issue{
 		"after an hour",
 }
 
-// refresher implements site.Part. All fields but status and late belong to the goroutine of Run.
+// refresher implements site.Part. All fields but status, late and grown belong to the goroutine of Run.
 type refresher struct {
 	env    *site.Env
 	memory *memory
 	starts *copier.Starts
 	status atomic.Pointer[status]
 	late   atomic.Pointer[[]string] // the warnings about the groups of promoted topics
+	grown  atomic.Pointer[[]string] // those of growth.go
 
+	growthsAsked    map[record.TopicID]int
 	groups          groupMemory
 	committed       map[string]time.Time // see lateWatch
 	renewed, probed time.Time
@@ -65,7 +68,9 @@ type status struct {
 func New(env *site.Env) site.Part {
 	r := &refresher{env: env, memory: newMemory(env), starts: copier.NewStarts(env), renewed: env.Task.Now()}
 	r.wasFinished, r.committed = r.finished(), map[string]time.Time{}
+	r.growthsAsked = map[record.TopicID]int{}
 	r.late.Store(new([]string))
+	r.grown.Store(new([]string))
 	r.status.Store(&status{pending: true})
 	return r
 }
@@ -93,7 +98,7 @@ func (r *refresher) finished() bool {
 }
 
 func (r *refresher) refresh(ctx context.Context, p *pass) error {
-	if err := r.watchPromoted(ctx); err != nil {
+	if err := cmp.Or(r.watchPromoted(ctx), r.publishGrowths(ctx)); err != nil {
 		return err
 	}
 	// ACLs and quotas get one more refresh after the last promotion. Later changes there, as the cluster is taken apart, stay there.
@@ -134,7 +139,7 @@ func (r *refresher) refresh(ctx context.Context, p *pass) error {
 		r.publishFailure(ctx, failure)
 		return nil
 	}
-	if err := r.starts.GroupsCopied(ctx, grouped); err != nil {
+	if err := cmp.Or(r.starts.GroupsCopied(ctx, grouped), p.rememberGrowths(ctx, r.growthsAsked), r.publishGrowths(ctx)); err != nil {
 		return err
 	}
 	if copiesAccess {
@@ -160,12 +165,18 @@ func (r *refresher) watchPromoted(ctx context.Context) error {
 	if err != nil || ctx.Err() != nil || isRetriable(unread) { // while a coordinator moves, the last warnings stay
 		return err
 	}
-	warnings := limited(w.issues.lines(everyIssue))
+	warnings := limited(w.issues.allLines())
 	if unread != nil {
 		warnings = append(warnings, uncheckedCommits(unread).Error())
 	}
 	r.logNew(*r.late.Swap(&warnings), warnings)
 	return nil
+}
+
+func (r *refresher) publishGrowths(ctx context.Context) error {
+	warnings, err := growthWarnings(ctx, r.env, r.memory)
+	r.logNew(*r.grown.Swap(&warnings), warnings)
+	return err
 }
 
 // watchMirrored follows a group pass, which has already warned of groups that cannot be read.
@@ -258,7 +269,7 @@ func (r *refresher) logNew(before, warnings []string) {
 
 // Warnings implements site.Part.
 func (r *refresher) Warnings() []string {
-	return slices.Concat(*r.late.Load(), r.status.Load().warnings)
+	return slices.Concat(*r.late.Load(), *r.grown.Load(), r.status.Load().warnings)
 }
 
 // Report implements site.Part.

@@ -107,13 +107,14 @@ func (g *groupPass) isFollowedCopy(o mirror.GroupOffset) bool {
 	return followed && o.Copied && o.Offset >= 0
 }
 
-// DoubtfulGroups is the part of Finish that needs no other cluster. It warns of the groups that have copied offsets in some mirrored
-// topics, and are no longer selected or may have started early.
-func DoubtfulGroups(ctx context.Context, env *site.Env, topics []mirror.Topic) []string {
+// Doubts is the part of Finish that needs no other cluster. It warns of those of some mirrored topics that have grown, and of the groups
+// that have copied offsets in them, and are no longer selected or may have started early.
+func Doubts(ctx context.Context, env *site.Env, topics []mirror.Topic) []string {
 	g := groupPass{pass: newPass(env, newMemory(env), nil), withoutSource: true, after: groupMemory{uncopied: map[string]bool{}}}
 	for _, t := range topics {
 		g.followed[t.Name] = t
 	}
+	g.nameGrowths(topics)
 	g.strays(ctx, nil)
 	return limited(g.lines(everyIssue))
 }

@@ -41,7 +41,7 @@ func TestUnselectedCopies(t *testing.T) {
 	w.refresh()
 	w.warns("group g", "no longer select", "group delete", "mirror alter old")
 	w.blocks(env, "group g: the settings no longer select it")
-	alone := strings.Join(DoubtfulGroups(t.Context(), env, w.Logs.Topics()), "\n")
+	alone := strings.Join(Doubts(t.Context(), env, w.Logs.Topics()), "\n")
 	w.equal("without the other cluster", strings.Count(alone, "no longer select it"), "1")
 	w.has("g", "a/0@2")
 

@@ -43,30 +43,47 @@ type suspect struct {
 	late, early bool // its marks
 	used        bool // it has committed here
 	copies      copies
+	own         copies // what it has committed here
 }
 
 // observe takes the group's offsets here.
 func (s *suspect) observe(offsets []mirror.GroupOffset) {
+	s.own = copies{}
 	for _, o := range offsets {
-		if s.used = s.used || !o.Copied; o.Copied && o.Offset >= 0 {
+		if !o.Copied {
+			s.used, s.own[o.Partition] = true, o.Offset
+		} else if o.Offset >= 0 {
 			s.copies[o.Partition] = o.Offset
 		}
 	}
 }
 
-// review finds what the promotion may have copied. recorded means that a refresh has seen a copy in the topic. there may be nil.
-func (s *suspect) review(offsets []mirror.GroupOffset, recorded bool, there map[partition]committed) {
+// review finds what the promotion may have copied. recorded means that a refresh has seen a copy in the topic. there is zero if the
+// other cluster was not asked.
+func (s *suspect) review(offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
 	// The way back may have brought the commit there, and a forced promotion may have kept another log or older offsets.
 	isExact := !s.topic.Promotion.Reverse && !s.topic.Promotion.Forced
 	for _, o := range offsets {
-		original, hasOriginal := there[partition{o.Topic, o.Partition}]
+		original, hasOriginal := there.offsets[partition{o.Topic, o.Partition}]
 		if hasOriginal && !o.Copied && isExact {
 			s.copies[o.Partition] = original.offset
 		}
 		if o.Copied || hasOriginal {
 			s.late, s.early = s.late || !recorded, s.early || o.Early
+		} else if there.err != nil {
+			s.late = s.late || !recorded || o.Early
 		}
 	}
+}
+
+// isBack reports whether the group has committed at or below each of its copies, as after the reset. It then skips nothing.
+func (s *suspect) isBack() bool {
+	for n, copied := range s.copies {
+		if own, has := s.own[n]; !has || own < 0 || own > copied {
+			return false
+		}
+	}
+	return len(s.copies) > 0
 }
 
 // isHarmless reports whether the copies in a promoted topic had passed all that was here at the first one. ends has the partitions that
@@ -96,20 +113,38 @@ func (s *suspect) isHarmless(ends map[partition]record.Offset) bool {
 	return true
 }
 
+// warning is for a suspect that has committed. The reset may have been made unseen, and a second one would repeat records.
 func (s *suspect) warning() issue {
-	cause := "its offsets may have been first copied when later records were already here, so a consumer that does not join it, such as " +
+	what := "its offsets may have been first copied when later records were already here, so a consumer that does not join it, such as " +
 		"Flink, and was started here before that may have skipped records"
-	harmless := "if its consumers were started from a checkpoint of the other cluster, or after `millstream group lag GROUP` showed the " +
-		"copied offsets, nothing is wrong; otherwise "
-	if s.early {
-		cause = "a consumer has found no offset here before the copy, so it began by auto.offset.reset, and may have skipped records"
-		harmless = ""
+	harmless := "if you have reset it since, or its consumers were started from a checkpoint of the other cluster, or after `millstream " +
+		"group lag GROUP` showed the copied offsets"
+	switch {
+	case s.early:
+		what = "a consumer has found no offset here before the copy, so it began by auto.offset.reset, and may have skipped records"
+		harmless = "if you have reset it since"
+	case len(s.copies) == 0:
+		what = "the mirror cannot tell whether it has skipped records, because its offsets in the other cluster at the promotion are unknown"
+		harmless = strings.Replace(harmless, "if", "if it is a new group, or", 1)
 	}
 	return issue{
-		kind: kindGroup, what: fmt.Sprintf("it has committed in topic %s, and %s", s.topic.Name, cause),
-		remedy: harmless + "stop its consumers, " + s.reset() + ", and start them without a checkpoint of that run; this warning ends " +
-			"after an hour",
+		kind: kindGroup, what: fmt.Sprintf("it has committed in topic %s, and %s", s.topic.Name, what),
+		remedy: harmless + ", nothing is wrong; otherwise " + s.restart(),
 	}
+}
+
+// undecided is for a suspect that has not committed, while no task watches it.
+func (s *suspect) undecided() issue {
+	return issue{
+		kind: kindGroup, what: "it has yet to commit in topic " + s.topic.Name + ", and may have been copied after later records; no task " +
+			"watches its first commit",
+		remedy: "unless a consumer that does not join it, such as Flink, was started here before `millstream group lag GROUP` showed " +
+			"offsets, nothing is wrong; otherwise " + s.restart(),
+	}
+}
+
+func (s *suspect) restart() string {
+	return "stop its consumers, " + s.reset() + ", and start them without a checkpoint of that run"
 }
 
 // reset returns the commands that take the group back to its copies.

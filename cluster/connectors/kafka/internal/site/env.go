@@ -16,6 +16,8 @@ const (
 	KeyBytesPerSecond = "max.bytes.per.second"
 	KeyACLs           = "sync.acls.enabled"
 	KeyQuotas         = "sync.quotas.enabled"
+
+	KeyGrowthUnchecked = "sync.growth.unchecked.topics"
 )
 
 // Env is the environment of a task attempt, or of one request. It is immutable, and safe for concurrent use.

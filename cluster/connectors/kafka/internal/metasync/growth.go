@@ -1,0 +1,94 @@
+package metasync
+
+// Millstream records where a topic's partitions end when it gets more, and so knows which of a key's records in two partitions is the
+// later one; see placement.Ends. A copy lacks those ends, and SQL then orders the records by their timestamps:
+//
+//	partition 0 has key 2 = "old", and the topic grows
+//	partition 1 gets key 2 = "new" with an earlier timestamp     the original's row is "new", and the copy's is "old"
+//
+// So each compacted topic with such a growth is named. That is stored, because it matters most when the other cluster is lost.
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/pattern"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// growthTimeout is how long a pass waits to hear of growths. The next one asks again.
+const growthTimeout = 2 * time.Second
+
+var unorderedGrowth = issue{
+	kind: kindTopic, what: "it has gained partitions in the other cluster, and a copy lacks the record of which changes came before that. " +
+		"For a key that has moved, SQL and sinks here may take an older record for the newest, although `verify` finds all records equal",
+	remedy: "save the table with a SELECT in the other cluster, or get its rows from their producer. After the promotion, run a SELECT of " +
+		"it here; if that warns of a guess, wait a minute, write the saved rows again, and delete the others. An UPDATE from the rows here " +
+		"would make stale ones permanent. Then, or if nobody needs that order, end this warning with `millstream mirror alter NAME " +
+		site.KeyGrowthUnchecked + "=RE`",
+}
+
+func grownKey(id record.TopicID) string { return prefixGrown + topicMark(id) }
+
+// checksGrowth returns whether a topic's growth is to be named. A query keeps the keys of its own topics in place.
+func (p *pass) checksGrowth() func(topic string) bool {
+	unchecked, err := new(pattern.Budget).Whole(p.env.Task.Config[site.KeyGrowthUnchecked]) // Validate reports the error
+	return func(topic string) bool {
+		return !site.IsOfQuery(topic) && (err != nil || !unchecked.MatchString(topic))
+	}
+}
+
+// readGrowths is site.Grown for those of some compacted topics that are checked. It follows survey.
+func (p *pass) readGrowths(ctx context.Context, compacted []string) map[string]bool {
+	checks, asked := p.checksGrowth(), map[string]site.Topic{}
+	for _, name := range compacted {
+		if len(p.there[name].Partitions) > 1 && checks(name) {
+			asked[name] = p.there[name]
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
+	defer cancel()
+	return site.Grown(ctx, p.env.Source, asked)
+}
+
+// rememberGrowths follows copyTopics. It asks about a topic once for each number of partitions, which it notes in asked.
+func (p *pass) rememberGrowths(ctx context.Context, asked map[record.TopicID]int) error {
+	var compacted []string
+	exists := map[record.TopicID]bool{}
+	for name, t := range p.followed {
+		if exists[t.ID] = true; t.Compacted && asked[t.ID] != len(p.there[name].Partitions) {
+			compacted = append(compacted, name)
+		}
+	}
+	maps.DeleteFunc(asked, func(id record.TopicID, _ int) bool { return !exists[id] })
+	notes := map[string]string{}
+	for name, grown := range p.readGrowths(ctx, compacted) {
+		id := p.followed[name].ID
+		if asked[id] = len(p.there[name].Partitions); grown {
+			notes[grownKey(id)] = "grown"
+		}
+	}
+	return p.memory.set(ctx, notes)
+}
+
+// nameGrowths adds an issue for those of some topics that are remembered as grown, and returns their keys. It needs no other cluster.
+func (p *pass) nameGrowths(topics []mirror.Topic) (named map[string]bool) {
+	checks, named := p.checksGrowth(), map[string]bool{}
+	for _, t := range topics {
+		if key := grownKey(t.ID); p.memory.has(key) && checks(t.Name) {
+			named[key] = true
+			p.issues.add(unorderedGrowth, t.Name)
+		}
+	}
+	return named
+}
+
+// growthWarnings concerns all topics of the mirror, also the promoted ones. It forgets those that are deleted or unchecked.
+func growthWarnings(ctx context.Context, env *site.Env, m *memory) ([]string, error) {
+	p := newPass(env, m, nil)
+	named := p.nameGrowths(env.Target.Logs.Topics())
+	return p.lines(everyIssue), m.keepOnly(ctx, prefixGrown, func(key string) bool { return named[key] })
+}

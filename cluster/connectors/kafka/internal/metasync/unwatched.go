@@ -1,0 +1,46 @@
+package metasync
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+// Unwatched returns what the stored marks warn of, for a mirror that does not run or is about to be removed: late groups, also those that
+// have yet to commit, and grown topics. It stores nothing, and env.Source may be nil. With an error, some may be missing.
+func Unwatched(ctx context.Context, env *site.Env) ([]string, error) {
+	w, err := lookOnce(ctx, env, env.Target.Logs.Topics())
+	grown, _ := growthWarnings(ctx, env, w.memory) // only storing can fail
+	return slices.Concat(limited(w.issues.allLines()), limited(w.undecided.allLines()), grown), err
+}
+
+// ReturningGroups warns of the groups that may have skipped records in topics whose way back ends.
+func ReturningGroups(ctx context.Context, env *site.Env, reversed []mirror.Topic) (warnings []string) {
+	w, err := lookOnce(ctx, env, reversed)
+	for _, line := range limited(w.issues.allLines()) {
+		warnings = append(warnings, line+". The way back has replaced its offsets in the other cluster, so make that reset there if it "+
+			"moves back")
+	}
+	if err != nil {
+		warnings = append(warnings, err.Error())
+	}
+	return warnings
+}
+
+func lookOnce(ctx context.Context, env *site.Env, topics []mirror.Topic) (*lateWatch, error) {
+	m := newMemory(env)
+	m.store = nil
+	w, _ := promotedWatch(ctx, env, m) // only storing can fail
+	w.topics = topics
+	if unread, _ := w.run(ctx); unread != nil {
+		return w, uncheckedCommits(unread)
+	}
+	return w, nil
+}
+
+func uncheckedCommits(err error) error {
+	return fmt.Errorf("whether consumers have skipped records is unknown, because the groups here cannot be read: %w", err)
+}

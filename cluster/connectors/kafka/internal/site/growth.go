@@ -1,0 +1,62 @@
+package site
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+)
+
+// Grown reports, by name, whether the other cluster has recorded that a topic had records when it got more partitions. Only Millstream
+// records that. A topic is absent if its leader has not responded.
+func Grown(ctx context.Context, source *kgo.Client, topics map[string]Topic) map[string]bool {
+	requests := map[int32]*kmsg.ListOffsetsRequest{} // the client would drop the tag when it splits a request
+	for name, t := range topics {
+		if len(t.Partitions) == 0 || t.Partitions[0].Leader == NoLeader {
+			continue
+		}
+		leader := t.Partitions[0].Leader // it responds with the growth of the other partitions too
+		if requests[leader] == nil {
+			requests[leader] = kmsg.NewPtrListOffsetsRequest()
+			requests[leader].UnknownTags.Set(jobreport.GrowthTag, nil)
+		}
+		asked := kmsg.ListOffsetsRequestTopic{Topic: name}
+		for n := range t.Partitions {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = int32(n), latest
+			asked.Partitions = append(asked.Partitions, p)
+		}
+		requests[leader].Topics = append(requests[leader].Topics, asked)
+	}
+	all := map[string]bool{}
+	for leader, req := range requests {
+		resp, err := req.RequestWith(ctx, source.Broker(int(leader)))
+		if err != nil {
+			continue
+		}
+		for _, t := range resp.Topics {
+			if grown, known := hasGrown(t, len(topics[t.Topic].Partitions)); known {
+				all[t.Topic] = grown
+			}
+		}
+	}
+	return all
+}
+
+// hasGrown reads jobreport.GrowthTag. The result is unknown if the broker has yet to learn of the topic, or of some of its partitions.
+func hasGrown(t kmsg.ListOffsetsResponseTopic, partitions int) (grown, known bool) {
+	for _, p := range t.Partitions {
+		isCurrent := p.ErrorCode == 0
+		p.UnknownTags.Each(func(tag uint32, value []byte) {
+			if tag == jobreport.GrowthTag && len(value) >= 16 {
+				grown = grown || binary.BigEndian.Uint64(value) > 0
+				isCurrent = int(binary.BigEndian.Uint32(value[12:])) >= partitions
+			}
+		})
+		known = known || isCurrent
+	}
+	return grown, known || grown
+}

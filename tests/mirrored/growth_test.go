@@ -1,0 +1,95 @@
+//go:build node || integration
+
+package mirrored
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/clustertest"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/cluster/statements"
+)
+
+const lacksGrowth = "topic t: it has gained partitions in the other cluster"
+
+// writeRows gives the keys 1 to 4 of the topic t a value, as a new producer with Java's partitioner does.
+func (s site) writeRows(value string, ms int64) {
+	s.Helper()
+	producer := s.kafka()
+	for key := 1; key <= 4; key++ {
+		r := &kgo.Record{Key: fmt.Append(nil, key), Value: fmt.Appendf(nil, `{"v":%q}`, value), Timestamp: time.UnixMilli(ms)}
+		s.ok(producer.ProduceSync(s.ctx, r).FirstErr())
+	}
+}
+
+func (s site) addPartitions(topic string) {
+	s.Helper()
+	grown, err := kadm.NewClient(s.kafka()).UpdatePartitions(s.ctx, 3, topic)
+	s.ok(err, grown.Error())
+}
+
+// rowsOfT includes the warnings that follow the rows.
+func (s site) rowsOfT() string {
+	s.Helper()
+	var r result
+	end, err := s.SQL().Query(s.ctx, statements.Request{Text: postgres + "SELECT k, v FROM t ORDER BY k"}, &r)
+	s.ok(err)
+	return fmt.Sprint(r.rows, r.Notes, end.Notes)
+}
+
+func (s site) problems() string {
+	s.Helper()
+	status, err := s.mirrors().Status(s.ctx, operator, "old")
+	s.ok(err)
+	return fmt.Sprint(status.Problems)
+}
+
+// Goal: the dry run, the status and the promotion name a table whose keys may have moved, also without the source, and the remedy works.
+// Method: the rows are written again with earlier timestamps after a growth. The controls are a table that was empty when it grew, and a
+// stream.
+func TestGrownTableIsNamed(t *testing.T) {
+	const (
+		declare = "CREATE TABLE %[1]s (k VARCHAR PRIMARY KEY, v VARCHAR) WITH (KAFKA_TOPIC = '%[1]s', KEY_FORMAT = 'KAFKA', " +
+			"VALUE_FORMAT = 'JSON'%s);"
+		saved = `[["1" "new"] ["2" "new"] ["3" "new"] ["4" "new"]]`
+	)
+	for _, lost := range []bool{false, true} {
+		t.Run(fmt.Sprint("lost=", lost), func(t *testing.T) {
+			there, here := sqlSite(t), sqlSite(t)
+			there.ok(there.sql(declareOrders + fmt.Sprintf(declare, "t", ", PARTITIONS = 1") + fmt.Sprintf(declare, "idle", ", PARTITIONS = 1")))
+			there.order(1)
+			there.writeRows("old", epochMs+1000)
+			here.follow(there)
+			here.equal("the problems before the growth", here.problems(), "[]")
+			for _, topic := range []string{"idle", "orders", "t"} {
+				there.addPartitions(topic)
+			}
+			there.writeRows("new", epochMs)
+			there.has(there.rowsOfT(), saved)
+
+			config := map[string]string{"connector.class": mirror.Plugin, "bootstrap.servers": there.KafkaAddr()}
+			here.has(fmt.Sprint(here.result(here.mirrors().Plan(here.ctx, operator, "old", config)).Plan.Findings),
+				"{topic t it has gained partitions")
+			clustertest.Await(t, "the status names only t", func() bool { return strings.Contains(here.problems(), lacksGrowth) })
+			if here.awaitCopyOf(there); lost {
+				here.ok(there.Close())
+			}
+			promoted := here.result(here.mirrors().Promote(here.ctx, operator, "old", mirror.Promote{Force: lost})).Promoted
+			here.has(fmt.Sprint(promoted.Warnings), lacksGrowth, "mirror alter old sync.growth.unchecked.topics=RE")
+			here.has(here.problems(), lacksGrowth)
+
+			here.ok(here.sql(fmt.Sprintf(declare, "t", "")))
+			here.has(here.rowsOfT(), `"old"]`, "is a guess")
+			clustertest.Await(t, "the ends are recorded", func() bool { return len(here.port.Table().Topics["t"].Ends) > 0 })
+			here.writeRows("new", epochMs)
+			got := here.rowsOfT()
+			here.equal("the rows are right, and no guess", strings.HasPrefix(got, saved) && !strings.Contains(got, "is a guess"), true)
+		})
+	}
+}
