@@ -24,6 +24,10 @@ type Finding struct {
 	Subject string `json:"subject"` // such as "topic orders" or "user alice"
 	What    string `json:"what"`
 	Remedy  string `json:"remedy,omitempty"`
-	// Blocks means that records, offsets or schemas of the subject would not be copied.
+	// Blocks means that records, offsets or schemas of the subject would not be copied. For SubjectSchemaIDs they are copied, but may be
+	// decoded with a wrong schema.
 	Blocks bool `json:"blocks,omitempty"`
 }
+
+// SubjectSchemaIDs is the Subject of the findings about sampled records.
+const SubjectSchemaIDs = "schema ids"

@@ -48,7 +48,7 @@ func (s *shell) mirrorAdd(c *urfave.Context) error {
 		}
 	}
 	if c.Bool("dry-run") {
-		return blockedBy(added.Plan, "not everything would be copied")
+		return blockedBy(added.Plan, "not everything would be copied", "all records would be copied, but some "+misread)
 	}
 	if err := s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
 		info, err := cl.Create(ctx, report.Create{Name: name, Config: config})
@@ -64,7 +64,8 @@ func (s *shell) mirrorAdd(c *urfave.Context) error {
 	if added.Status, err = s.awaitMirrorStart(c, name); form != "table" {
 		err = cmp.Or(s.show(form, listing{names: []string{name}, value: added}), err)
 	}
-	return cmp.Or(err, blockedBy(added.Plan, fmt.Sprintf("mirror %q is added, but will not copy everything", name)))
+	isAdded := fmt.Sprintf("mirror %q is added", name)
+	return cmp.Or(err, blockedBy(added.Plan, isAdded+", but will not copy everything", isAdded+", and copies records that "+misread))
 }
 
 func (s *shell) newMirrorConfig(c *urfave.Context, what string, words []string) (map[string]string, error) {
@@ -154,9 +155,9 @@ func (s *shell) printPlan(p mirror.Plan, withTopics bool) error {
 	line("copies", fmt.Sprintf("%s with %s: %s, %s", count(int64(len(p.Topics)), "topic"), count(partitions, "partition"),
 		count(offsets, "offset"), size))
 	line("also", copiedKinds(p.Copied))
-	for _, label := range []string{"note", "blocked"} {
+	for _, label := range []string{"note", "unsafe", "blocked"} {
 		for _, f := range p.Findings {
-			if f.Blocks == (label == "blocked") {
+			if labelOf(f) == label {
 				line(label, f.Subject+": "+f.What)
 				line("    try", f.Remedy)
 			}
@@ -165,17 +166,31 @@ func (s *shell) printPlan(p mirror.Plan, withTopics bool) error {
 	return nil
 }
 
-// blockedBy returns the failure for a plan with blocking findings. p may be nil.
-func blockedBy(p *mirror.Plan, what string) error {
+const misread = "may be decoded with a wrong schema, or not at all"
+
+func labelOf(f mirror.Finding) string {
+	switch {
+	case !f.Blocks:
+		return "note"
+	case f.Subject == mirror.SubjectSchemaIDs:
+		return "unsafe"
+	}
+	return "blocked"
+}
+
+// blockedBy returns the failure for a plan with blocked or unsafe findings, with the text for the graver kind. p may be nil.
+func blockedBy(p *mirror.Plan, ifBlocked, ifUnsafe string) error {
 	if p == nil {
 		return nil
 	}
-	blocking := slices.DeleteFunc(slices.Clone(p.Findings), func(f mirror.Finding) bool { return !f.Blocks })
-	if len(blocking) == 0 {
-		return nil
+	for _, kind := range []struct{ label, noun, what string }{{"blocked", "blocking", ifBlocked}, {"unsafe", "unsafe", ifUnsafe}} {
+		found := slices.DeleteFunc(slices.Clone(p.Findings), func(f mirror.Finding) bool { return labelOf(f) != kind.label })
+		if len(found) > 0 {
+			return fail(exitPartial, kind.what).because("%s, the first about %.200s", count(int64(len(found)), kind.noun+" finding"),
+				found[0].Subject).hint("%s", found[0].Remedy)
+		}
 	}
-	return fail(exitPartial, what).because("%s, the first about %.200s", count(int64(len(blocking)), "blocking finding"), blocking[0].Subject).
-		hint("%s", blocking[0].Remedy)
+	return nil
 }
 
 // awaitMirrorStart returns the status of a new mirror once its tasks run. The error for tasks that do not has the code exitPartial.

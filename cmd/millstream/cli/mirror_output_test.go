@@ -89,7 +89,7 @@ func TestMirrorOutput(t *testing.T) {
 	step("paused", func() error { return s.printMirror(paused, false, mirrorNow) })
 	step("ls", func() error { return s.show("table", mirrorListing([]mirror.Status{busyMirror(), paused}, mirrorNow)) })
 	step("dry run", func() error { return s.printPlan(plan, true) })
-	step("its verdict", func() error { return blockedBy(&plan, "not everything would be copied") })
+	step("its verdict", func() error { return blockedBy(&plan, "not everything would be copied", misread) })
 	step("verify", func() error { return s.show("table", verificationListing(verified)) })
 	for from := range 4 {
 		step("its verdict", func() error { return s.judgeVerification("old", mirror.Verification{Topics: verified.Topics[from:]}) })

@@ -285,7 +285,7 @@ func (p *promotion) checkReverse(ctx context.Context, cut []mirror.Topic) error 
 // finish copies the schemas, and promotes p.topics at the ends that cut returns.
 func (p *promotion) finish(ctx context.Context, cut func(mirror.Topic) []record.Offset) (mirror.Promoted, error) {
 	last := p.mirroredElsewhere() == 0
-	warnings, err := schemasync.Finish(ctx, p.env, last, p.Force)
+	warnings, err := schemasync.Finish(ctx, p.env, last, p.Force, p.topics...)
 	if err != nil {
 		return mirror.Promoted{}, refusal([]string{err.Error()})
 	}

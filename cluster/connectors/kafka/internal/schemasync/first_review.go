@@ -32,8 +32,9 @@ func (s *Syncer) without(some map[record.TopicID]bool) []mirror.Topic {
 	})
 }
 
-// sampleNew samples the topics that have had no sample, and reports whether one of them is now ready for its review.
-func (f *follower) sampleNew(ctx context.Context) (ready bool) {
+// sampleNew samples the topics that have had no sample, and reports whether one of them is now ready for its review. It asks the
+// other cluster about a topic when it first sees it, and after that only in a refresh.
+func (f *follower) sampleNew(ctx context.Context, inRefresh bool) (ready bool) {
 	topics, now := f.without(f.first.taken), f.env.Task.Now()
 	if len(topics) == 0 {
 		return false
@@ -44,7 +45,8 @@ func (f *follower) sampleNew(ctx context.Context) (ready bool) {
 	for _, t := range f.env.Target.Logs.Topics() {
 		next.taken[t.ID] = f.first.taken[t.ID]
 	}
-	for _, id := range f.samples.takeFirst(ctx, f.env, topics) {
+	asks := func(id record.TopicID) bool { return inRefresh || f.first.since[id].IsZero() }
+	for _, id := range f.samples.takeFirst(ctx, f.env, topics, asks) {
 		next.taken[id] = true
 	}
 	for _, t := range topics {
@@ -58,8 +60,10 @@ func (f *follower) sampleNew(ctx context.Context) (ready bool) {
 	return ready
 }
 
-// takeFirst samples one partition of each topic. It returns the topics for which that has worked, and those whose originals are empty.
-func (s *samples) takeFirst(ctx context.Context, env *site.Env, topics []mirror.Topic) (done []record.TopicID) {
+// takeFirst samples one partition of each topic. It returns the topics for which that has worked, and those that it asks about and whose
+// originals are empty.
+func (s *samples) takeFirst(ctx context.Context, env *site.Env, topics []mirror.Topic, asks func(record.TopicID) bool) (
+	done []record.TopicID) {
 	var parts []mirror.Partition
 	for _, t := range topics {
 		for n := range t.Partitions {
@@ -80,7 +84,7 @@ func (s *samples) takeFirst(ctx context.Context, env *site.Env, topics []mirror.
 		}
 		taken[p.ID] = s.takeCopy(ctx, env, p, has)
 	}
-	unsampled := slices.DeleteFunc(parts, func(p mirror.Partition) bool { return taken[p.ID] })
+	unsampled := slices.DeleteFunc(parts, func(p mirror.Partition) bool { return taken[p.ID] || !asks(p.ID) })
 	awaited := map[record.TopicID]bool{}
 	if len(unsampled) > 0 {
 		for i, o := range site.ListOffsets(ctx, env.Source, unsampled) {
@@ -88,7 +92,7 @@ func (s *samples) takeFirst(ctx context.Context, env *site.Env, topics []mirror.
 		}
 	}
 	for _, t := range topics {
-		if !awaited[t.ID] {
+		if taken[t.ID] || asks(t.ID) && !awaited[t.ID] {
 			done = append(done, t.ID)
 		}
 	}

@@ -39,6 +39,7 @@ type follower struct {
 	idle     bool               // all topics are promoted
 	here     mirror.SchemaState // after the last copy
 	refresh  time.Time          // the next one
+	rested   time.Time          // from when a first review may cost another round
 	requests int                // that the last round has cost a hosted registry
 }
 
@@ -68,7 +69,7 @@ func (f *follower) awaitChange(ctx context.Context) {
 	for {
 		select {
 		case <-poll:
-			if f.sampleNew(ctx) {
+			if !f.env.Task.Now().Before(f.rested) && f.sampleNew(ctx, false) {
 				return
 			}
 			if f.env.Task.Count == 1 {
@@ -99,6 +100,7 @@ func (f *follower) round(ctx context.Context) {
 	} else {
 		f.copy(ctx, due, topics, next)
 	}
+	f.rested = f.env.Task.Now().Add(time.Duration(f.requests) * perRequest)
 	if due && next.err == nil {
 		f.refresh = f.env.Task.Now().Add(max(f.env.Task.Config.Duration(site.KeyRefresh), time.Duration(f.requests)*perRequest))
 	}
@@ -113,9 +115,9 @@ func (f *follower) copy(ctx context.Context, due bool, topics []mirror.Topic, ne
 		turn = refreshTurn
 	}
 	if due && f.status.Load().err == nil { // while records wait, there are no new ones
-		f.samples.takeCopies(ctx, f.env)
+		f.samples.takeCopies(ctx, f.env, topics, partitionsInTurn)
 	}
-	f.sampleNew(ctx)
+	f.sampleNew(ctx, due)
 	next.reviewed = f.first.taken // if the copy fails, its warning stands for the review
 	result, err := copyOnce(ctx, f.env, f.from, turn)
 	if f.here = result.here; result.content != nil {

@@ -39,6 +39,9 @@ const (
 	omitKept
 )
 
+// ofRecords are found in sampled records, which are copied all the same.
+var ofRecords = []omission{omitRegistry, omitUnknownID, omitForeignID, omitMisfit, omitContextID, omitGUID}
+
 const uncheck = "add them to " + keyUnchecked
 
 // omissionTexts has a finding for each omission. The names follow What.
@@ -141,7 +144,7 @@ func (o omissions) add(kind omission, name string) {
 // doubts returns mirror.Progress.Doubts: the topics whose records may be decoded with a wrong schema.
 func (o omissions) doubts() map[string]string {
 	all := map[string]string{}
-	for _, kind := range []omission{omitRegistry, omitUnknownID, omitForeignID, omitMisfit, omitContextID, omitGUID} {
+	for _, kind := range ofRecords {
 		for name := range o[kind] {
 			topic, _, _ := strings.Cut(name, " ") // an ID may follow
 			all[topic] = "schemas: " + omissionTexts[kind].What + ": " + name
@@ -208,13 +211,16 @@ func listed(names []string, bytes int) string {
 	return strings.Join(names, ", ")
 }
 
-// findingSubject is the Subject of all findings of this package.
+// findingSubject is the Subject of the findings that are not ofRecords.
 const findingSubject = "schemas"
 
 func (o omissions) findings(nameBytes int) (all []mirror.Finding) {
 	for _, kind := range slices.Sorted(maps.Keys(o)) {
 		f := omissionTexts[kind]
 		f.Subject, f.What = findingSubject, f.What+": "+listed(slices.Sorted(maps.Keys(o[kind])), nameBytes)
+		if slices.Contains(ofRecords, kind) {
+			f.Subject = mirror.SubjectSchemaIDs
+		}
 		all = append(all, f)
 	}
 	return all
@@ -222,7 +228,7 @@ func (o omissions) findings(nameBytes int) (all []mirror.Finding) {
 
 func (o omissions) warnings() (all []string) {
 	for _, f := range o.findings(namesInWarning) {
-		all = append(all, fmt.Sprintf("%s: %s; %s", f.Subject, f.What, f.Remedy))
+		all = append(all, fmt.Sprintf("%s: %s; %s", findingSubject, f.What, f.Remedy))
 	}
 	return all
 }

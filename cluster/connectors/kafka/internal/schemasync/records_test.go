@@ -311,7 +311,12 @@ func TestRecordsOfAnotherRegistry(t *testing.T) {
 	w.produceValue(orders, append(framed(1), 'x'))
 	w.warns(s, "do not fit the schemas", "orders (id 1)")
 	w.finds(w.planOf(false, "orders"), true, "do not fit the schemas", "orders (id 1)")
-	w.is(strings.Contains(w.promotionWarns(), "do not fit"), true)
+	_, err := Finish(t.Context(), w.env(0, 1), false, false)
+	w.is(hasAll(fmt.Sprint(err), "do not fit", "orders (id 1)", keyUnchecked+"=RE", "--force"), true)
+	warnings, err := Finish(t.Context(), w.env(0, 1), false, true)
+	w.is(err == nil && hasAll(fmt.Sprint(warnings), "do not fit"), true)
+	_, err = Finish(t.Context(), w.env(0, 1), false, false, w.Mirror("other", 1, nil))
+	w.is(err, nil)
 	w.produce(orders, 1)
 	sitetest.Await(t, "the warning ends", func() bool { return !sitetest.Warns(s, "do not fit") })
 }

@@ -82,9 +82,10 @@ func planWithout(plan *mirror.Plan, omitted omissions) {
 	plan.Findings = append(plan.Findings, omitted.findings(namesInPlan)...)
 }
 
-// Finish copies the schemas once more, before topics become writable. If no mirrored topic will remain, which last says, the
-// registry becomes this cluster's own. With force, a failure to copy is a warning. It may be repeated.
-func Finish(ctx context.Context, env *site.Env, last, force bool) (warnings []string, err error) {
+// Finish copies the schemas once more, before the promoted topics become writable; none stands for all. If no mirrored topic will remain,
+// which last says, the registry becomes this cluster's own. It fails if the copy does, or if sampled records of those topics do not fit
+// their schemas. With force, both are warnings. It may be repeated.
+func Finish(ctx context.Context, env *site.Env, last, force bool, promoted ...mirror.Topic) (warnings []string, err error) {
 	name, topics := env.Task.Connector, env.Target.Logs.Topics()
 	switch {
 	case allPromoted(topics) || env.Task.Config[keyEnabled] == "": // a removed mirror has no settings
@@ -94,7 +95,10 @@ func Finish(ctx context.Context, env *site.Env, last, force bool) (warnings []st
 		warnings = omitted.warnings()
 	default:
 		var sampled samples
-		sampled.takeCopies(ctx, env)
+		if len(promoted) == 0 {
+			promoted = topics
+		}
+		sampled.takeCopies(ctx, env, promoted, max(partitionsInTurn, len(promoted)))
 		result, err := lastCopy(ctx, env, force)
 		switch {
 		case holdsRecords(err, result.here) && !force:
@@ -104,6 +108,9 @@ func Finish(ctx context.Context, env *site.Env, last, force bool) (warnings []st
 		}
 		if !holdsRecords(err, result.here) {
 			result.reviewRecords(ctx, env.Target.Schemas, &sampled, topics)
+			if misfits := (omissions{omitMisfit: result.omitted[omitMisfit]}); len(misfits[omitMisfit]) > 0 && !force {
+				return nil, fmt.Errorf("%s with `millstream mirror alter %s %s=RE`, or use --force", misfits.warnings()[0], name, keyUnchecked)
+			}
 			warnings = append(warnings, result.omitted.warnings()...)
 		}
 		if copies := result.here.Origin != "" || result.content != nil && result.Origin != ""; copies && !last && !result.here.Released {

@@ -223,11 +223,11 @@ type samples struct {
 	next   int // the partition whose turn it is
 }
 
-// takeCopies samples the next partitions of the mirrored topics. The first partitions of all topics come first.
-func (s *samples) takeCopies(ctx context.Context, env *site.Env) {
+// takeCopies samples the next partitions of those topics that are mirrored. The first partitions of all topics come first.
+func (s *samples) takeCopies(ctx context.Context, env *site.Env, topics []mirror.Topic, partitions int) {
 	checks, kept := checkedTopics(env), map[string]*topicSample{}
 	var all []mirror.Partition
-	for _, t := range env.Target.Logs.Topics() {
+	for _, t := range topics {
 		if !t.Mirrored() || !checks(t.Name) {
 			continue
 		}
@@ -243,7 +243,7 @@ func (s *samples) takeCopies(ctx context.Context, env *site.Env) {
 	}
 	slices.SortStableFunc(all, func(a, b mirror.Partition) int { return cmp.Compare(a.Number, b.Number) })
 	s.next %= len(all)
-	parts := slices.Concat(all[s.next:], all[:s.next])[:min(len(all), partitionsInTurn)]
+	parts := slices.Concat(all[s.next:], all[:s.next])[:min(len(all), partitions)]
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
 	for i, has := range env.Target.Logs.Ranges(ctx, parts) {
