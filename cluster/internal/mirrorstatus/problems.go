@@ -143,13 +143,21 @@ func byReason(kind mirror.ProblemKind, state string, topics []topic, applies fun
 		same[t.Reason] = append(same[t.Reason], t)
 	}
 	for _, reason := range reasons {
-		verb := " is "
+		verb, why := " is ", withPronoun(same[reason][0].Name, reason)
 		if len(same[reason]) > 1 {
-			verb = " are "
+			verb, why = " are ", reason
 		}
-		all = append(all, mirror.Problem{Kind: kind, What: strings.TrimSuffix(topicNames(same[reason])+verb+state+": "+reason, ": ")})
+		all = append(all, mirror.Problem{Kind: kind, What: strings.TrimSuffix(topicNames(same[reason])+verb+state+": "+why, ": ")})
 	}
 	return bounded(all)
+}
+
+// withPronoun is for a reason that follows the name of its topic.
+func withPronoun(topic, reason string) string {
+	if rest, ok := strings.CutPrefix(reason, "topic "+topic+" "); ok {
+		return "it " + rest
+	}
+	return reason
 }
 
 // lossProblems leaves out what a promoted topic has missed, since its promotion has accepted that.

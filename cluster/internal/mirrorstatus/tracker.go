@@ -60,7 +60,7 @@ func (r *Report) TopicWarnings() map[string]string {
 		case t.BeyondCut > 0:
 			all[t.Name] = "the source has records of topic " + t.Name + " beyond the cut, which are not here"
 		case t.State == mirror.StateStopped:
-			all[t.Name] = "topic " + t.Name + " is stopped: " + t.Reason
+			all[t.Name] = "topic " + t.Name + " is stopped: " + withPronoun(t.Name, t.Reason)
 		}
 	}
 	for topic, warning := range r.Doubts {

@@ -133,15 +133,15 @@ func promotionListing(p mirror.Promoted, endsReverse bool, now time.Time) listin
 	return l
 }
 
-// forcedLag says what a forced promotion has left behind. An idle topic's check is stored only about once a minute, so its time is no lag.
+// forcedLag says nothing of other losses, which are warnings. An idle topic's check is stored about once a minute, so its time is no lag.
 func forcedLag(t mirror.PromotedTopic, now time.Time) string {
 	switch {
 	case t.LagRecords < 0:
 		return "its lag is unknown"
 	case t.LagRecords == 0 && t.LagKnownMs == 0:
-		return "nothing was missing"
+		return "it had no lag"
 	case t.LagRecords == 0:
-		return "nothing is known to be missing; it was complete at " + time.UnixMilli(t.LagKnownMs).UTC().Format(time.RFC3339)
+		return "it had no lag when last checked, at " + time.UnixMilli(t.LagKnownMs).UTC().Format(time.RFC3339)
 	case t.LagKnownMs > 0:
 		return fmt.Sprintf("its lag was %s, %s ago", count(t.LagRecords, "record"), roughMs(new(now.UnixMilli()-t.LagKnownMs)))
 	}

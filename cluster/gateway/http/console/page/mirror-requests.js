@@ -24,6 +24,7 @@ const rank = t => [...verdicts.keys()].indexOf(t.verdict);
 function lostOf(t) {
   if (!t.forced) return null;
   if (t.lag_records < 0) return 'forced; its lag is unknown';
+  if (t.lag_records === 0) return `forced; it had no lag${t.lag_known_ms ? ' when last checked' : ''}`;
   return `forced, with a lag of ${many(t.lag_records, 'record')}${t.lag_known_ms ? ` ${ago(t.lag_known_ms)}` : ''}`;
 }
 
