@@ -1,7 +1,7 @@
 package repair
 
 // A cluster that starts on copied files may be a rehearsal, an older state, or a plain move. Only the operator knows which. So if it has
-// connectors or backups, it records a loss of the cause LostByCopy, which the operator acknowledges.
+// connectors, backups or Iceberg tables, it records a loss of the cause LostByCopy, which the operator acknowledges.
 //
 // A node's files are copied if its anchor (see tiering.FileID) is not the one in its LossFile, or if tiering.StampCopied says so.
 // Such a node asks the others:
@@ -88,7 +88,7 @@ func (s *Service) CheckCopy() {
 		return
 	}
 	defined := s.c.Table().Definitions
-	if len(defined["connector"])+len(defined["backup"]) == 0 {
+	if len(defined["connector"])+len(defined["backup"])+len(defined[meta.TableKind]) == 0 {
 		s.settleCopy(0)
 		return
 	}

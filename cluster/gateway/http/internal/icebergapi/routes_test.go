@@ -201,3 +201,20 @@ func TestPermissions(t *testing.T) {
 		t.Errorf("files are left: %v", err)
 	}
 }
+
+// Goal: a copy of a cluster leaves the original's tables alone, also those without a connector. Method: a copied data directory.
+func TestRemovalInACopy(t *testing.T) {
+	c := config()
+	c.DataDir, c.ObjectStore.URL = t.TempDir(), t.TempDir()
+	original := site{Member: clustertest.StartRestartable(t, c).Member, t: t}
+	original.write("lake", "orders", "")
+	original.becomes("GET "+tables, `"rows":1`)
+	_, err := original.Connect().Delete(t.Context(), caller.Who{}, "lake", false)
+	original.ok(errors.Join(err, original.Close()))
+	copied := t.TempDir()
+	original.ok(os.CopyFS(copied, os.DirFS(c.DataDir)))
+	c.DataDir = copied
+	s := site{Member: clustertest.Start(t, c), t: t}
+	s.is("DELETE "+tables+"/lake/orders", 403, "copied data directories")
+	s.is("GET "+rest+"namespaces/lake/tables/orders", 200)
+}
