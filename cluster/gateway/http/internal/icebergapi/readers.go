@@ -96,6 +96,9 @@ func (c connection) pyIceberg() string {
 		c.endpoint, options, strconv.Quote(c.table.Namespace), strconv.Quote(c.table.Table))
 }
 
+// sparkSyntax matches what spark-sql acts on when it splits statements and substitutes variables, where it ignores backticks.
+var sparkSyntax = regexp.MustCompile(`[;'"\\$]|--`)
+
 func (c connection) spark() string {
 	packages := "iceberg-spark-runtime"
 	settings := []string{"=org.apache.iceberg.spark.SparkCatalog", ".type=rest", ".uri=" + c.endpoint, ".cache-enabled=false"}
@@ -110,6 +113,9 @@ func (c connection) spark() string {
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
 		lines += "SET `spark.sql.catalog.ms" + key + "`=" + value + ";\n" // only a quoted key may have a hyphen
+	}
+	if sparkSyntax.MatchString(c.table.Namespace) || sparkSyntax.MatchString(c.table.Table) {
+		return lines + "-- no query: spark-sql would interpret characters in the name of this table, even in backticks"
 	}
 	return lines + c.query("`")
 }
