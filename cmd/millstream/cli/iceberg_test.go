@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -31,7 +32,10 @@ func TestIcebergCommands(t *testing.T) {
 	here.does(exitNotFound, "iceberg describe lake.other", "does not exist")
 	here.does(0, "iceberg describe lake/shop.orders",
 		`(?s)partitioning +day\(ms_timestamp\).*ms_timestamp\ttimestamptz\tno.*\nDuckDB:\nATTACH.*ms\."lake"\."shop.orders".*\nTrino:\n`)
-	here.does(0, "iceberg describe lake/shop.orders --output json", `(?s)"rows": 2,.*"readers": \[`)
+	told := here.run("", "iceberg ls --output json").must(t, 0).stdout +
+		here.run("", "iceberg describe lake/shop.orders --output json").must(t, 0).stdout
+	told = regexp.MustCompile(`("(?:uuid|location|metadata_file|\w+_ms)"): ("[^"]*"|\d+)`).ReplaceAllString(told, "$1: X")
+	golden(t, "iceberg.txt", regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(told, "HOST"))
 	here.does(0, "iceberg describe lake/shop.orders --output yaml", `(?m)^rows: 2$`)
 
 	here.does(exitUsage, "iceberg rm lake/shop.orders", "no terminal")

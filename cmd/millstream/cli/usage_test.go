@@ -248,6 +248,7 @@ func TestEveryJSONIsGolden(t *testing.T) {
 		"mirror promote": "mirror.txt",
 		"actor types":    "actor.txt", "actor ls": "actor.txt", "actor state": "actor.txt",
 		"actor describe": "actor_repair.txt", "actor blocked": "actor_repair.txt", "actor resend": "actor_repair.txt",
+		"iceberg ls": "iceberg.txt", "iceberg describe": "iceberg.txt",
 		"app logs": "app_logs.txt", "txn ls": "txn.txt", "txn describe": "txn.txt",
 		"schema ls": "schema_life.txt", "schema get": "schema_life.txt", "schema register": "schema_life.txt", "sql": "sql.json",
 		"user ls": "access.txt", "user whoami": "access.txt", "acl ls": "access.txt", "acl why": "access.txt", "quota ls": "access.txt",
