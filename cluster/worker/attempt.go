@@ -60,6 +60,7 @@ func (w *Worker) runAttempt(ctx context.Context, l connector.Attempt) connector.
 func (p *aclCheck) prepare(d *defined) *setup {
 	plugin, _ := p.w.plugin(d.Plugin)
 	p.setup = p.w.prepare(plugin, d.Config, p.w.formatsOver(p.registry()))
+	p.setup.owner = p.owner
 	return p.setup
 }
 

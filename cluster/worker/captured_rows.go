@@ -13,26 +13,28 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // capturedRowAge is how long a description that has a topic is used.
 const capturedRowAge = iceberg.CapturedRowAge
 
-// capturedRow is iceberg.Services.CapturedRow.
-func (w *Worker) capturedRow(ctx context.Context, topic string) (*data.Schema, error) {
+// capturedRow is iceberg.Services.CapturedRow for a sink of that owner.
+func (w *Worker) capturedRow(ctx context.Context, owner definition.Owner, topic string) (*data.Schema, error) {
 	began := w.ports.Now()
 	if err := w.ports.CatchUp(ctx); err != nil { // this node may have a new connector's records before its definition
 		return nil, fmt.Errorf("look for the connectors that write topic %s: %w", topic, err)
 	}
-	row, err := w.describedRow(ctx, topic, began.Add(-capturedRowAge))
+	row, err := w.describedRow(ctx, owner, topic, began.Add(-capturedRowAge))
 	if row != nil || err != nil {
 		return row, err
 	}
-	return w.describedRow(ctx, topic, began.Add(-time.Nanosecond)) // the table may be newer than the description
+	return w.describedRow(ctx, owner, topic, began.Add(-time.Nanosecond)) // the table may be newer than the description
 }
 
-func (w *Worker) describedRow(ctx context.Context, topic string, oldest time.Time) (*data.Schema, error) {
+func (w *Worker) describedRow(ctx context.Context, owner definition.Owner, topic string, oldest time.Time) (*data.Schema, error) {
 	mayWrite := func(d *defined) bool {
 		return (d.Config["transforms"] != "" || d.prefixes(topic)) && w.mayWrite(d, topic)
 	}
@@ -47,11 +49,19 @@ func (w *Worker) describedRow(ctx context.Context, topic string, oldest time.Tim
 			continue
 		}
 		if found.err != nil && w.hasWritten(ctx, d, found, topic) {
-			return nil, fmt.Errorf("connector %s, which captures topic %s, cannot read the types of its columns: %v", d.name, topic, found.err)
+			return nil, w.undescribed(owner, d, topic, found.err)
 		}
 		rows = append(rows, found.rows[topic]...)
 	}
 	return unionOf(topic, rows)
+}
+
+// undescribed has the name and the error of a connector only if the sink's owner may see it.
+func (w *Worker) undescribed(owner definition.Owner, d *defined, topic string, err error) error {
+	if !(requester{owner: owner}).owns(d.owner) && w.ports.Allows(owner, access.Alter, theCluster) != nil {
+		return fmt.Errorf("another user's connector captures topic %s, and cannot read the types of its columns: the node's log says why", topic)
+	}
+	return fmt.Errorf("connector %s, which captures topic %s, cannot read the types of its columns: %v", d.name, topic, err)
 }
 
 // prefixes reports whether a topic may be that of a captured table before any transform.

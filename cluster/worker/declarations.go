@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/state/serde"
 )
 
@@ -20,15 +21,15 @@ type undeclaredError struct{ error }
 
 func (undeclaredError) Is(target error) bool { return target == serde.ErrUnavailable }
 
-// declaration describes a topic by the query that writes it, or else by its declaration.
-func (w *Worker) declaration(topic string) (*statements.Output, error) {
+// declaration describes a topic by the query that writes it, or else by a declaration that the sink's owner relies on.
+func (w *Worker) declaration(owner definition.Owner, topic string) (*statements.Output, error) {
 	if r := w.result(topic); r != nil {
 		return r, nil
 	}
 	var r *statements.Output
 	err := errors.New("this node has no SQL")
 	if w.ports.SQL != nil && w.ports.SQL() != nil {
-		r, err = statements.DeclarationOf(w.ports.SQL(), topic)
+		r, err = statements.DeclarationOf(w.ports.SQL(), owner, topic)
 	}
 	if err != nil {
 		return nil, undeclaredError{fmt.Errorf("topic %s cannot be read with schema=sql: %w", topic, err)}

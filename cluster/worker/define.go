@@ -124,8 +124,10 @@ func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 	if err := a.admitBesideMirrors(d.name, d.isMirror()); err != nil {
 		return err
 	}
-	if err := meta.KnowTables(a.w.ports.Port.Table()); err != nil && d.Plugin == iceberg.SinkName {
-		return err
+	if d.Plugin == iceberg.SinkName {
+		if err := cmp.Or(meta.KnowTables(a.w.ports.Port.Table()), a.needLeftTables(d.name)); err != nil {
+			return err
+		}
 	}
 	if limit := a.w.config.Limits.Connectors; len(c.from) >= limit {
 		return fault.New(fault.PolicyViolation, "the cluster has %d connectors, and may have %d", len(c.from), limit).

@@ -4,6 +4,7 @@ package worker
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,12 +14,15 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // indexSweepTime is the longest time between two searches for unused indexes.
@@ -30,8 +34,11 @@ func (w *Worker) servicesFor(s *setup) any {
 		return nil
 	}
 	return &iceberg.Services{
-		Catalog:   func() (iceberg.Catalog, error) { return w.ports.Lake.Catalog(s.name) },
-		Encrypted: w.ports.Lake.Encrypted(), CapturedRow: w.capturedRow,
+		Catalog:   func() (iceberg.Catalog, error) { return w.ports.Lake.Catalog(s.name, s.owner) },
+		Encrypted: w.ports.Lake.Encrypted(),
+		CapturedRow: func(ctx context.Context, topic string) (*data.Schema, error) {
+			return w.capturedRow(ctx, s.owner, topic)
+		},
 	}
 }
 
@@ -125,13 +132,51 @@ func (w *Worker) nodeOfIndex(name string) (node record.MemberID, exists bool) {
 	return 0, false
 }
 
-// CheckTablesUnused rejects the removal of a table while the connector of its namespace runs. It needs the newest metadata, but no
-// Worker. Error: fault.PolicyViolation.
-func CheckTablesUnused(t *placement.Table, namespace string) error {
-	raw, exists := t.Definition(definitionKind, namespace)
-	if d := readDefinition(raw); exists && (d.Form != bodyVersion || d.Plugin == iceberg.SinkName && d.Target == report.Running) {
-		return fault.New(fault.PolicyViolation, "connector %s is running, and may write the table", namespace).
-			WithHint("stop it first: millstream connect stop %s", namespace)
+// AwaitTablesUnused waits until no task can write the tables of a namespace. It needs the newest metadata, but no Worker. next is like
+// Ports.NextTable. Error: fault.PolicyViolation unless the namespace's connector is stopped or gone.
+//
+// Unstable: it is for the node.
+func AwaitTablesUnused(ctx context.Context, table func() *placement.Table, next func() <-chan struct{}, namespace string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	for {
+		changed, t := next(), table()
+		raw, exists := t.Definition(definitionKind, namespace)
+		switch d := readDefinition(raw); {
+		case !exists || d.Form == bodyVersion && d.Plugin != iceberg.SinkName: // a deletion waits for the tasks
+			return nil
+		case d.Target != report.Stopped:
+			return fault.New(fault.PolicyViolation, "connector %s is not stopped, and may write the table", namespace).
+				WithHint("stop it first: millstream connect stop %s", namespace)
+		case len(t.App(placement.ConnectorApp(namespace)).Tasks) == 0:
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return fault.New(fault.RequestTimedOut, "the tasks of connector %s have not ended yet", namespace).WithHint("ask again")
+		}
+	}
+}
+
+// needLeftTables keeps a new sink from taking over the tables of another user's deleted connector. It applies with an external catalog
+// too: such a sink would block their removal, and could change its catalog. An update needs no check, because it cannot change the plugin,
+// and only those who may alter the cluster can change the owner.
+func (a requester) needLeftTables(name string) error {
+	if a.who.Principal == nil || a.w.ports.Guarded.Operations(a.who, theCluster).Has(access.Alter) {
+		return nil
+	}
+	allowed := map[string]bool{}
+	lacks := func(topic string) bool {
+		on := topicNamed(topic)
+		allowed[topic] = allowed[topic] || a.need(permission{access.Read, on}, permission{access.Write, on}, permission{access.Delete, on}) == nil
+		return !allowed[topic]
+	}
+	for _, e := range lake.Entries(a.w.ports.Port.Table(), name) {
+		if !a.owns(e.Owner) && (len(e.Topics) == 0 || slices.ContainsFunc(e.Topics, lacks)) {
+			return fault.New(fault.TopicDenied, "a connector of this name would take over Iceberg tables that are not yours").
+				WithHint("choose another name, or have the permissions to read, write and delete their topics")
+		}
 	}
 	return nil
 }

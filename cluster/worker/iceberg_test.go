@@ -15,9 +15,15 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -188,7 +194,7 @@ func TestIcebergSinkReadsDeclarations(t *testing.T) {
 		w.becomes(func() any { return strings.ToLower(l.written.String()) }, `{"n":1} true;`)
 		execute("CREATE STREAM two (n VARCHAR) WITH (KAFKA_TOPIC = 'in', VALUE_FORMAT = 'JSON')")
 		w.produce("in", `{"n":2}`)
-		says("declare it differently")
+		says("declare it differently (stream ")
 		execute("DROP STREAM two")
 		w.becomes(func() any { return strings.HasSuffix(strings.ToLower(l.written.String()), `{"n":2} true;`) }, "true")
 		w.equal(len(w.records("connect-lake-dead-letter")), "0")
@@ -206,4 +212,129 @@ func TestIcebergSinkHasWarningsOfItsSource(t *testing.T) {
 		w.ok(w.api().Pause(w.ctx, w.who, "numbers"))
 		w.becomes(func() any { return strings.Contains(fmt.Sprint(w.status("lake").Warnings), "numbers") }, "true")
 	})
+}
+
+// Goal: a deleted connector's tables go only to their owner, or to a user with all rights on their topics. Method: three users.
+func TestIcebergTablesOfADeletedConnector(t *testing.T) {
+	c := withLogins
+	c.Connect = &worker.Config{Plugins: []connect.Plugin{clustertest.TableSink()}}
+	withMember(t, c, func(w world) {
+		ann, bob, boss := w.as("ann"), w.as("bob"), w.as("boss")
+		const anns, bobs = "class=iceberg-sink topics=orders", "class=iceberg-sink topics=own table=orders"
+		for _, u := range []world{ann, bob, boss} {
+			u.allow(access.Create, "")
+			u.allow(access.Read, "own")
+		}
+		written := func(topic string) {
+			w.produce(topic, "1")
+			w.becomes(func() any { s := w.status("lake"); return len(s.Tasks) > 0 && s.Tasks[0].Records > 0 }, "true")
+		}
+		w.produce("own")
+		w.produce("orders")
+		ann.allow(access.Read, "orders")
+		ann.create("lake", anns)
+		written("orders")
+		ann.ok(ann.patch("lake", "tasks.max", "2"))
+		ann.remove("lake", false)
+		ann.create("lake", anns)
+		ann.remove("lake", false)
+
+		bob.create("lake", "class=list topics=own")
+		bob.has(bob.put("lake", settings(bobs)), "cannot change")
+		bob.remove("lake", false)
+		boss.allow(access.Alter, "")
+		boss.create("lake", bobs)
+		boss.remove("lake", false)
+		for _, op := range []access.Operation{access.Read, access.Write, access.Delete} {
+			err := bob.try("lake", bobs)
+			bob.refused(err, fault.TopicDenied, "tables that are not yours")
+			bob.equal(strings.Contains(err.Error(), "orders"), "false")
+			bob.allow(op, "orders")
+		}
+		bob.create("lake", bobs)
+		written("own")
+		bob.remove("lake", false)
+		ann.refused(ann.try("lake", anns), fault.TopicDenied) // the table has his rows now
+	})
+}
+
+// Goal: a sink's owner learns nothing of a source that she may not see. Method: the same failure as its owner, a stranger, and an admin.
+func TestCapturedRowOfAnotherUser(t *testing.T) {
+	var l lender
+	c := l.config()
+	c.Security = withLogins.Security
+	withMember(t, c, func(w world) {
+		ann, bob, boss := w.as("ann"), w.as("bob"), w.as("boss")
+		for _, u := range []world{ann, bob, boss} {
+			u.allow(access.Create, "")
+			u.allow(access.Read, "in")
+		}
+		boss.allow(access.Alter, "")
+		ann.allow(access.Write, "crm.public.t")
+		l.away.Store(true)
+		ann.create("secret", "class=tables topic.prefix=crm")
+		for u, want := range map[world]string{ann: "true true", bob: "false false", boss: "true true"} {
+			text := fmt.Sprint(failed(l.start(u).CapturedRow(w.ctx, "crm.public.t")))
+			w.has(text, "cannot read the types")
+			w.equal(fmt.Sprint(strings.Contains(text, "secret"), strings.Contains(text, "the database is away")), want)
+			u.remove("lake", false)
+		}
+	})
+}
+
+// Goal: only the declarations of a sink's owner and of super users govern it. Method: a stranger's, her own, and a super user's.
+func TestIcebergSinkIgnoresDeclarationsOfOthers(t *testing.T) {
+	var l lender
+	c := l.config()
+	c.Security = withLogins.Security
+	withMember(t, c, func(w world) {
+		ann, bob, root := w.as("ann"), w.as("bob"), w.as("admin")
+		root.who.Principal.Super = true
+		declare := func(u world, name, kind string) {
+			text := fmt.Sprintf("CREATE STREAM %s (n %s) WITH (KAFKA_TOPIC = 'in', VALUE_FORMAT = 'JSON')", name, kind)
+			w.ok(failed(w.m.SQL().Execute(w.ctx, statements.Request{Who: u.who, Text: text})))
+		}
+		says := func(part string) {
+			w.becomes(func() any { return strings.Contains(strings.ToLower(w.json(w.status("lake"), nil)), part) }, "true")
+		}
+		w.produce("in", `{"n":1}`)
+		for _, u := range []world{ann, bob} {
+			u.allow(access.Create, "")
+			u.allow(access.Read, "in")
+		}
+		declare(bob, "his", "VARCHAR")
+		ann.create("lake", "class=iceberg-sink topics=in schema=sql")
+		says("only other users have declared it")
+		declare(ann, "hers", "BIGINT")
+		w.becomes(func() any { return strings.ToLower(l.written.String()) }, `{"n":1} true;`)
+		declare(root, "supers", "DOUBLE")
+		w.produce("in", `{"n":2}`)
+		says("2 streams and tables declare it differently (stream hers, stream supers)")
+	})
+}
+
+// Goal: tables are unused only once their connector is stopped and its tasks have ended. Method: versions of the metadata.
+func TestIcebergTablesAwaitTheirTasks(t *testing.T) {
+	await := func(target report.State, versionsWithTasks int) (looks int, err error) {
+		table := func() *placement.Table {
+			body := fmt.Appendf(nil, `{"form":1,"plugin":%q,"wish":%q}`, iceberg.SinkName, target)
+			t := &placement.Table{Definitions: map[string][]definition.Definition{"connector": {{Name: "lake", Body: body}}}}
+			if looks++; looks <= versionsWithTasks {
+				t.Apps = map[string]*placement.App{placement.ConnectorApp("lake"): {Tasks: map[string]placement.Task{"0": {}}}}
+			}
+			return t
+		}
+		changed := make(chan struct{})
+		close(changed)
+		err = worker.AwaitTablesUnused(t.Context(), table, func() <-chan struct{} { return changed }, "lake")
+		return looks, err
+	}
+	for _, target := range []report.State{report.Running, report.Paused} {
+		if _, err := await(target, 0); !errors.Is(err, fault.PolicyViolation) {
+			t.Errorf("%s: %v", target, err)
+		}
+	}
+	if looks, err := await(report.Stopped, 2); err != nil || looks != 3 {
+		t.Errorf("it has looked %d times: %v", looks, err)
+	}
 }

@@ -28,7 +28,7 @@ func (w *Worker) result(topic string) *statements.Output {
 func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 	describe := func(topic string) (*statements.Output, error) { return w.result(topic), nil }
 	if s.readsDeclarations() {
-		describe = w.declaration
+		describe = func(topic string) (*statements.Output, error) { return w.declaration(s.owner, topic) }
 	} else if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/state/serde/registered"
@@ -31,6 +32,7 @@ type setup struct {
 	config  connect.Config // with defaults and with secrets
 	written connect.Config // without defaults, under the plugin's own names
 	scrub   scrubber
+	owner   definition.Owner // for whom it runs or is previewed
 
 	problems  []connect.Problem // if there are any, the following fields are incomplete
 	referring bool              // the settings contain references

@@ -69,6 +69,7 @@ func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, co
 	named := maps.Clone(given)
 	named[keyName] = cmp.Or(name, "trial")
 	t.setup = w.prepare(p, named, w.formatsOver(checkedRegistry{previewRegistry{w.ports.Registry(a.owner)}, t.aclCheck}))
+	t.setup.owner = a.owner
 	w.limit(t.setup)
 	t.setup.problems = append(problems, t.setup.problems...)
 	return t, nil

@@ -37,11 +37,12 @@ const (
 type catalog struct {
 	*Lake
 	namespace string
+	owner     definition.Owner
 }
 
-// Catalog returns the catalog of a connector, which reaches only the namespace of that name. It does not block. Error:
-// fault.InvalidConfig in a cluster without an object store.
-func (l *Lake) Catalog(connector string) (iceberg.Catalog, error) {
+// Catalog returns the catalog of a connector, which reaches only the namespace of that name. The tables that it writes record its
+// owner. It does not block. Error: fault.InvalidConfig in a cluster without an object store.
+func (l *Lake) Catalog(connector string, owner definition.Owner) (iceberg.Catalog, error) {
 	if _, _, err := l.storeForNew(); err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func (l *Lake) Catalog(connector string) (iceberg.Catalog, error) {
 		return nil, fault.New(fault.InvalidConfig, "%.250q cannot be a folder of the object store", connector).
 			WithHint("give the connector another name")
 	}
-	return catalog{l, connector}, nil
+	return catalog{l, connector, owner}, nil
 }
 
 // Close leaves the stores to the node.
@@ -269,6 +270,7 @@ func (c catalog) publish(ctx context.Context, e Entry, m *iceberg.Metadata) (*ic
 			e.Name, len(m.Snapshots), maxFileBytes>>20).WithHint("let the connector commit less often, or keep its snapshots for less time")
 	}
 	e.describe(m)
+	e.Owner = c.owner
 	e.File, e.FileBytes = fmt.Sprintf("metadata/%05d-%s.metadata.json", e.Commits, uuid.NewString()), int64(len(text))
 	store, folder, err := c.storeOf(e)
 	if err = cmp.Or(err, meta.KnowTables(c.c.Table()), checkRoom(c.c.Table(), e)); err != nil {
@@ -278,9 +280,23 @@ func (c catalog) publish(ctx context.Context, e Entry, m *iceberg.Metadata) (*ic
 		return nil, fmt.Errorf("write the metadata of table %s: %w", e.Name, err)
 	}
 	if err = c.c.Define(ctx, []definition.Change{e.change()}); err != nil {
+		if c.refused(ctx, e, err) {
+			c.discard(ctx, e.MetadataFile())
+		}
 		err = fmt.Errorf("move the pointer of table %s: %w", e.Name, err)
 	}
 	return &iceberg.Table{Name: e.Name, Metadata: m, MetadataFile: e.MetadataFile()}, err
+}
+
+// refused reports whether the metadata has rejected a move of e's pointer for good. The error alone does not prove that, since the first
+// attempt of a retried request may have succeeded.
+func (c catalog) refused(ctx context.Context, e Entry, err error) bool {
+	definite := []fault.Code{fault.PolicyViolation, fault.InvalidRequest, fault.UnsupportedVersion}
+	if !slices.Contains(definite, fault.CodeOf(err)) || c.c.CatchUp(ctx) != nil {
+		return false
+	}
+	is, _ := find(c.c.Table(), e.Name)
+	return is.version == e.version
 }
 
 // discard deletes metadata files that no pointer will name. What it leaves is removed with the table's other unreferenced files.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
@@ -35,8 +36,8 @@ type Config struct {
 	Define func(context.Context, []definition.Change) error
 	// CatchUp waits until Table has all changes that were committed before the call.
 	CatchUp func(context.Context) error
-	// CheckUnused returns an error while the connector of a namespace may write its tables.
-	CheckUnused func(t *placement.Table, namespace string) error
+	// AwaitUnused waits until the tasks of a namespace's connector have ended. It returns an error unless that is stopped or gone.
+	AwaitUnused func(ctx context.Context, namespace string) error
 	// CopiedMs returns 0 unless the cluster may be an unacknowledged copy.
 	CopiedMs func() (ms int64, decided bool)
 
@@ -49,6 +50,8 @@ type Lake struct {
 	c      Config
 	shared objectstore.Store // nil: the node has no object store
 	local  objectstore.Store // for the tables that a single node creates without one
+
+	decoded atomic.Pointer[decoded] // the pointers of the last listing
 }
 
 // Open neither sends a request nor creates a folder. The Lake must be closed.

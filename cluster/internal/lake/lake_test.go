@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -35,12 +36,13 @@ type world struct {
 	store    objectstoretest.Memory
 	dir      string
 	copiedMs int64
+	stopping func() // runs while a removal waits for the tasks
 	// next replaces the next Define, and may call apply to make its change.
 	next func(apply func() error) error
 }
 
 func newWorld(t *testing.T) *world {
-	return &world{T: t, dir: t.TempDir(), table: placement.Table{
+	return &world{T: t, dir: t.TempDir(), stopping: func() {}, table: placement.Table{
 		ClusterID: "c1", Members: map[record.MemberID]*placement.Member{1: {ID: 1, Newest: meta.Newest}},
 		Definitions: map[string][]definition.Definition{},
 	}}
@@ -72,7 +74,7 @@ func (w *world) node(id record.MemberID, url string) *Lake {
 	l, err := Open(Config{
 		Self: id, DataDir: w.dir, URL: url, Opener: objectstore.Opener{Drivers: []objectstore.Driver{w.store.Driver()}},
 		Table: func() *placement.Table { return &w.table }, Define: w.define, CatchUp: func(context.Context) error { return nil },
-		CheckUnused: func(*placement.Table, string) error { return nil }, CopiedMs: func() (int64, bool) { return w.copiedMs, true },
+		AwaitUnused: func(context.Context, string) error { w.stopping(); return nil }, CopiedMs: func() (int64, bool) { return w.copiedMs, true },
 		Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 	})
 	w.ok(err)
@@ -82,7 +84,7 @@ func (w *world) node(id record.MemberID, url string) *Lake {
 func (w *world) lake() *Lake { return w.node(1, w.store.URL("")) }
 
 func (w *world) catalog(l *Lake) iceberg.Catalog {
-	c, err := l.Catalog("lake")
+	c, err := l.Catalog("lake", definition.Owner{})
 	w.ok(err)
 	return c
 }
@@ -258,10 +260,10 @@ func TestRefusedTables(t *testing.T) {
 	w.fails(failure(w.lake().Remove(ctx, Entry{Name: orders})), "copied data directories")
 	w.copiedMs, wide.Properties[iceberg.PropertyTopics] = 0, strings.Repeat("topic,", 10_000)
 	w.fails(failure(c.Create(ctx, orders, wide)), "no room")
-	for n := range MaxTables {
+	for n := range maxTables {
 		w.table.Definitions[meta.TableKind] = append(w.table.Definitions[meta.TableKind], definition.Definition{Name: fmt.Sprintf("a/%04d", n)})
 	}
-	w.fails(failure(c.Create(ctx, orders, draft())), "may have 2000")
+	w.fails(failure(c.Create(ctx, orders, draft())), "may have 4000")
 	if len(w.store.Keys()) > 0 {
 		t.Errorf("it has written %v", w.store.Keys())
 	}
@@ -276,7 +278,7 @@ func TestTableInTheDataDirectory(t *testing.T) {
 		t.Errorf("the table is in %s, and the store has %v", table.Location, w.store.Keys())
 	}
 	w.table.Members[2] = &placement.Member{ID: 2, Newest: meta.Newest}
-	w.fails(failure(w.node(1, "").Catalog("lake")), "--object-store-url")
+	w.fails(failure(w.node(1, "").Catalog("lake", definition.Owner{})), "--object-store-url")
 	second, e := w.node(2, w.store.URL("")), Entries(&w.table, "")[0] // with the same path of its data directory
 	w.fails(failure(w.catalog(second).Load(ctx, orders)), "data directory of node 1")
 	w.fails(failure(second.Remove(ctx, e)), "send the request to that node")
@@ -318,4 +320,114 @@ func FuzzPointer(f *testing.F) {
 			t.Errorf("it has a file of %d bytes", e.FileBytes)
 		}
 	})
+}
+
+// Goal: a connector gets 1,000 tables and a quarter of the bytes, and others still have room. Method: many tables, then wide ones.
+func TestRoomOfANamespace(t *testing.T) {
+	for _, tc := range []struct {
+		topics, refusal string
+		least           int
+	}{{strings.Repeat("t", 249), "may have 1000", 1000}, {strings.Repeat("topic,", 5000), "namespace of connector lake has no room", 20}} {
+		w, ctx, d := newWorld(t), t.Context(), draft()
+		d.Properties[iceberg.PropertyTopics] = tc.topics
+		c := w.catalog(w.lake())
+		var err error
+		for n := 0; err == nil; n++ {
+			_, err = c.Create(ctx, iceberg.Name{Namespace: "lake", Table: fmt.Sprintf("%0100d", n)}, d)
+		}
+		w.fails(err, tc.refusal)
+		all := Entries(&w.table, "lake")
+		if len(all) < tc.least {
+			t.Fatalf("it has only %d tables", len(all))
+		}
+		w.must(c.Commit(ctx, w.must(c.Load(ctx, all[0].Name)), snapshot(1)))
+		other, err := w.lake().Catalog("lake2", definition.Owner{})
+		w.ok(err)
+		w.must(other.Create(ctx, iceberg.Name{Namespace: "lake2", Table: "t"}, d))
+	}
+}
+
+// Goal: a refused move of a pointer leaves no file, and one that may have landed keeps it. Method: errors of Define.
+func TestFilesOfRefusedWrites(t *testing.T) {
+	for _, code := range []fault.Code{fault.PolicyViolation, fault.InvalidRequest, fault.UnsupportedVersion} {
+		w, ctx, refusal := newWorld(t), t.Context(), fault.New(code, "refused")
+		c, refuse := w.catalog(w.lake()), func(func() error) error { return refusal }
+		w.next = refuse
+		w.fails(failure(c.Create(ctx, orders, draft())), "refused")
+		w.next = func(apply func() error) error { w.ok(apply()); return refusal }
+		w.fails(failure(c.Create(ctx, orders, draft())), "refused")
+		table := w.must(c.Load(ctx, orders))
+		w.next = refuse
+		w.fails(failure(c.Commit(ctx, table, snapshot(1))), "refused")
+		w.next = func(func() error) error { return errTimeout }
+		w.fails(failure(c.Commit(ctx, table, snapshot(1))), "no response")
+		if keys := w.store.Keys(); len(keys) != 2 {
+			t.Errorf("%v: want the table's file and the undecided one: %v", code, keys)
+		}
+	}
+}
+
+// Goal: a single node drops a table whose store is gone, and a cluster's node says where that works. Method: a node without the store.
+func TestRemovalWithoutTheStore(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	table := w.must(w.catalog(w.lake()).Create(ctx, orders, draft()))
+	l, e := w.node(1, ""), Entries(&w.table, "")[0]
+	w.table.Members[2] = &placement.Member{ID: 2, Newest: meta.Newest}
+	w.fails(failure(l.Remove(ctx, e)), "send the request to a node that has one")
+	delete(w.table.Members, 2)
+	if r, err := l.Remove(ctx, e); err != nil || r.Left != table.Location || len(Entries(&w.table, "")) > 0 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+// lateStore gets one more file during the first deletion.
+type lateStore struct {
+	objectstore.Store
+	arrive func() error
+}
+
+func (s lateStore) Delete(ctx context.Context, key string) error {
+	return errors.Join(s.arrive(), s.Store.Delete(ctx, key))
+}
+
+// Goal: a removal includes the last commit of a stopping task, and a file that arrives after the listing. Method: both.
+func TestRemovalAfterLateWrites(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	l, c := w.lake(), w.catalog(w.lake())
+	table, store := w.must(c.Create(ctx, orders, draft())), l.shared
+	w.stopping = func() { w.must(c.Commit(ctx, table, snapshot(1))) }
+	l.shared = lateStore{store, sync.OnceValue(func() error {
+		return objectstore.PutBytes(ctx, store, "iceberg/c1/lake/"+table.UUID+"/data/late", []byte("x"))
+	})}
+	if r, err := l.Remove(ctx, Entries(&w.table, "")[0]); err != nil || r.Files != 3 || len(w.store.Keys()) > 0 {
+		t.Errorf("%+v, %v, with the objects %v", r, err, w.store.Keys())
+	}
+}
+
+// Goal: a removal does not take a topic that the caller's permissions were not checked for. Method: the last commit adds one.
+func TestRemovalAfterANewTopic(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	c := w.catalog(w.lake())
+	table := w.must(c.Create(ctx, orders, draft()))
+	w.stopping = func() {
+		w.must(c.Commit(ctx, table, iceberg.Change{Properties: map[string]string{iceberg.PropertyTopics: "a,b,c"}}))
+	}
+	if err := failure(w.lake().Remove(ctx, Entries(&w.table, "")[0])); !errors.Is(err, fault.ConditionFailed) {
+		t.Error(err)
+	}
+}
+
+// Goal: listings are current, and decode only what has changed. Method: the addresses of what they return, around a commit.
+func TestListingsShareEntries(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
+	l := w.lake()
+	c := w.catalog(l)
+	table := w.must(c.Create(ctx, orders, draft()))
+	w.must(c.Create(ctx, iceberg.Name{Namespace: "lake", Table: "other"}, draft()))
+	first, second := l.List(ctx), l.List(ctx)
+	w.must(c.Commit(ctx, table, snapshot(1)))
+	third := l.List(ctx)
+	if &first[0] != &second[0] || &first[1].Topics[0] != &third[1].Topics[0] || first[0].Rows != 0 || third[0].Rows != 7 {
+		t.Errorf("before the commit %+v, after it %+v", first, third)
+	}
 }

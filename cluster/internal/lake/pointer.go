@@ -1,9 +1,11 @@
 package lake
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,11 +24,15 @@ import (
 const pointerVersion = 1
 
 const (
-	// MaxTables is the most tables of a cluster.
-	MaxTables = 2000
+	// maxTables is the most tables of a cluster.
+	maxTables = 4000
 	// maxPointerBytes bounds all pointers together, so that long lists of topics leave room for other definitions.
 	maxPointerBytes = definition.MaxTotalBytes / 4
-	maxNameBytes    = 255
+	// One namespace gets a quarter of both, since its connector may create a table for every record.
+	maxNamespaceTables = maxTables / 4
+	maxNamespaceBytes  = maxPointerBytes / 4
+
+	maxNameBytes = 255
 	// catchUpTime is how long a read waits for the newest metadata.
 	catchUpTime = 2 * time.Second
 )
@@ -56,7 +62,8 @@ type Pointer struct {
 type Entry struct {
 	Pointer
 	Name       iceberg.Name
-	Unreadable bool // a later build has written it, and Pointer is zero
+	Owner      definition.Owner // of the connector that has written it last
+	Unreadable bool             // a later build has written it, and Pointer is zero
 	version    uint64
 }
 
@@ -76,7 +83,7 @@ func (p *Pointer) describe(m *iceberg.Metadata) {
 func definitionName(n iceberg.Name) string { return n.Namespace + "/" + n.Table }
 
 func readEntry(d definition.Definition) Entry {
-	e := Entry{version: d.Version}
+	e := Entry{Owner: d.Owner, version: d.Version}
 	e.Name.Namespace, e.Name.Table, _ = strings.Cut(d.Name, "/")
 	if json.Unmarshal(d.Body, &e.Pointer) != nil || e.Form != pointerVersion || e.FileBytes < 0 || e.FileBytes > maxFileBytes {
 		e.Pointer, e.Unreadable = Pointer{}, true
@@ -87,7 +94,7 @@ func readEntry(d definition.Definition) Entry {
 // change returns the write that replaces the version from which e was derived.
 func (e Entry) change() definition.Change {
 	body, _ := json.Marshal(e.Pointer) // it has only strings and numbers
-	d := definition.Definition{Kind: meta.TableKind, Name: definitionName(e.Name), Body: body}
+	d := definition.Definition{Kind: meta.TableKind, Name: definitionName(e.Name), Body: body, Owner: e.Owner}
 	return definition.Change{Definition: d, Expect: e.version}
 }
 
@@ -117,9 +124,31 @@ func (l *Lake) newest(ctx context.Context) *placement.Table {
 	return l.c.Table()
 }
 
-// List is Entries of the newest metadata.
-func (l *Lake) List(ctx context.Context, namespace string) []Entry {
-	return Entries(l.newest(ctx), namespace)
+// decoded has an entry for each definition of one version of the metadata. It is immutable.
+type decoded struct {
+	from    []definition.Definition
+	entries []Entry
+}
+
+// List returns all tables of the newest metadata, by name. The result is read-only. Only pointers that have changed are decoded.
+func (l *Lake) List(ctx context.Context) []Entry {
+	all, was := l.newest(ctx).Definitions[meta.TableKind], cmp.Or(l.decoded.Load(), &decoded{})
+	if len(was.from) == len(all) && (len(all) == 0 || &was.from[0] == &all[0]) {
+		return was.entries
+	}
+	entries := make([]Entry, len(all))
+	for i, d := range all {
+		at, found := slices.BinarySearchFunc(was.from, d.Name, func(d definition.Definition, name string) int {
+			return strings.Compare(d.Name, name)
+		})
+		if found && was.from[at].Version == d.Version {
+			entries[i] = was.entries[at]
+		} else {
+			entries[i] = readEntry(d)
+		}
+	}
+	l.decoded.Store(&decoded{all, entries})
+	return entries
 }
 
 // Find returns one table of the newest metadata, also one that is being removed.
@@ -138,25 +167,42 @@ func checkName(table string) error {
 	return nil
 }
 
-// checkRoom rejects a new table, or further topics of a table, for which the metadata has no room.
+// checkRoom rejects a new table, or further topics of a table, for which its namespace or the cluster has no room.
 func checkRoom(t *placement.Table, e Entry) error {
 	all, c := t.Definitions[meta.TableKind], e.change()
 	was, exists := find(t, e.Name)
-	if !exists && len(all) >= MaxTables {
-		return fault.New(fault.PolicyViolation, "the built-in catalog has %d tables, and may have %d", len(all), MaxTables).
-			WithHint("remove some with `millstream iceberg rm`, or set iceberg.catalog.uri")
+	if len(c.Body) > definition.MaxBytes {
+		return noRoom("one pointer of the built-in catalog", e)
+	} else if exists && len(e.Topics) <= len(was.Topics) {
+		return nil
 	}
-	total := c.Bytes()
+	prefix, siblings, namespaceBytes, totalBytes := e.Name.Namespace+"/", 0, c.Bytes(), c.Bytes()
 	for _, d := range all {
-		if d.Name != c.Name {
-			total += d.Bytes()
+		if d.Name == c.Name {
+			continue
+		}
+		if totalBytes += d.Bytes(); strings.HasPrefix(d.Name, prefix) {
+			siblings, namespaceBytes = siblings+1, namespaceBytes+d.Bytes()
 		}
 	}
-	if grows := !exists || len(e.Topics) > len(was.Topics); len(c.Body) > definition.MaxBytes || grows && total > maxPointerBytes {
-		return fault.New(fault.PolicyViolation, "the built-in catalog has no room for table %s with its %d topics", e.Name, len(e.Topics)).
-			WithHint("write fewer topics into one table, or remove tables with `millstream iceberg rm`")
+	switch {
+	case !exists && siblings >= maxNamespaceTables:
+		return fault.New(fault.PolicyViolation, "connector %s has %d tables, and may have %d", e.Name.Namespace, siblings, maxNamespaceTables).
+			WithHint("remove some with `millstream iceberg rm`, or write the others with another connector")
+	case !exists && len(all) >= maxTables:
+		return fault.New(fault.PolicyViolation, "the built-in catalog has %d tables, and may have %d", len(all), maxTables).
+			WithHint("remove some with `millstream iceberg rm`, or set iceberg.catalog.uri")
+	case namespaceBytes > maxNamespaceBytes:
+		return noRoom("the namespace of connector "+e.Name.Namespace, e)
+	case totalBytes > maxPointerBytes:
+		return noRoom("the built-in catalog", e)
 	}
 	return nil
+}
+
+func noRoom(where string, e Entry) error {
+	return fault.New(fault.PolicyViolation, "%s has no room for table %s with its %d topics", where, e.Name, len(e.Topics)).
+		WithHint("write fewer topics into one table, or remove tables with `millstream iceberg rm`")
 }
 
 func noTable(name iceberg.Name) error { return fmt.Errorf("table %s: %w", name, iceberg.ErrNoTable) }

@@ -2,12 +2,13 @@ package lake
 
 // A removal has three steps, so that a repetition finds what an interrupted one has left:
 //
-//	mark the pointer as Removing, which ends reads and commits → delete the files below its location → drop the pointer
+//	mark the pointer as Removing, which ends reads and commits → delete files until a listing of its location is empty → drop the pointer
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -16,8 +17,12 @@ import (
 	"github.com/millstream-io/millstream/state/objectstore"
 )
 
-// concurrentDeletes bounds the requests of one removal.
-const concurrentDeletes = 8
+const (
+	// concurrentDeletes bounds the requests of one removal.
+	concurrentDeletes = 8
+	// maxListings is how often a removal lists a folder in which files keep appearing.
+	maxListings = 4
+)
 
 // Removed is the result of a removal.
 type Removed struct {
@@ -40,25 +45,49 @@ func (l *Lake) Remove(ctx context.Context, e Entry) (r Removed, _ error) {
 	case unreachable != nil && e.Node != l.c.Self && l.c.Table().Members[e.Node] != nil:
 		return r, fault.New(fault.InvalidRequest, "the files of table %s are in the data directory of node %d", e.Name, e.Node).
 			WithHint("send the request to that node")
-	case unreachable != nil && e.Node == 0 && l.shared == nil:
-		return r, unreachable // the other nodes may have the store
+	case unreachable != nil && e.Node == 0 && l.shared == nil && len(l.c.Table().Members) > 1: // the other nodes may have the store
+		return r, fault.New(fault.InvalidConfig, "table %s is in %s, and node %d has no object store", e.Name, e.Location, l.c.Self).
+			WithHint("send the request to a node that has one; if none has, start one with --object-store-url, which may name a new store")
 	}
 	if !e.Removing { // otherwise a running connector waits for the removal
-		if err := l.c.CheckUnused(l.c.Table(), e.Name.Namespace); err != nil {
-			return r, err
-		}
-		e.Removing = true
-		if err := l.c.Define(ctx, []definition.Change{e.change()}); err != nil {
+		if err := l.mark(ctx, e); err != nil {
 			return r, err
 		}
 	}
 	if unreachable != nil {
 		r.Left = e.Location
-	} else if err := deleteFolder(ctx, store, folder, &r); err != nil {
+	} else if err := emptyFolder(ctx, store, folder, &r); err != nil {
 		return r, fault.New(fault.StorageError, "table %s is gone, but not all its files are: %v", e.Name, err).
 			WithHint("repeat `millstream iceberg rm`")
 	}
 	return r, l.dropPointer(ctx, e)
+}
+
+// mark ends the table for readers and commits, once no task writes it.
+func (l *Lake) mark(ctx context.Context, e Entry) error {
+	if err := l.c.AwaitUnused(ctx, e.Name.Namespace); err != nil {
+		return err
+	}
+	// A task commits when it stops. With the same topics, the caller's permissions hold for that version too.
+	if is, _ := find(l.c.Table(), e.Name); is.UUID == e.UUID && slices.Equal(is.Topics, e.Topics) {
+		e = is
+	}
+	if e.Removing { // by a concurrent removal
+		return nil
+	}
+	e.Removing = true
+	return l.c.Define(ctx, []definition.Change{e.change()})
+}
+
+// emptyFolder also deletes the files that arrive during a listing, such as those of a task on a node that was cut off.
+func emptyFolder(ctx context.Context, store objectstore.Store, folder string, r *Removed) error {
+	for range maxListings {
+		before := r.Files
+		if err := deleteFolder(ctx, store, folder, r); err != nil || r.Files == before {
+			return err
+		}
+	}
+	return errors.New("new ones keep appearing")
 }
 
 func deleteFolder(ctx context.Context, store objectstore.Store, folder string, r *Removed) error {

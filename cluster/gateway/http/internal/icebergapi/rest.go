@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
@@ -53,9 +52,12 @@ func namespaceIn(parameter string) string { return strings.ReplaceAll(parameter,
 
 // tables returns those of a namespace that the caller may read, or those of all for "".
 func (o Options) tables(c *router.Call, namespace string) ([]lake.Entry, error) {
-	all := slices.DeleteFunc(o.Lake().List(c.Context(), namespace), func(e lake.Entry) bool {
-		return e.Removing || namespace != "" && e.Name.Namespace != namespace || !mayRead(c, e)
-	})
+	var all []lake.Entry
+	for _, e := range o.Lake().List(c.Context()) {
+		if !e.Removing && (namespace == "" || e.Name.Namespace == namespace) && mayRead(c, e) {
+			all = append(all, e)
+		}
+	}
 	if len(all) == 0 && namespace != "" {
 		return nil, restError{http.StatusNotFound, "NoSuchNamespaceException", fmt.Sprintf(
 			"namespace %.250q does not exist, or you may read none of its tables; a namespace has the name of its connector", namespace)}

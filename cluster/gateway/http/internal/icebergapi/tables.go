@@ -72,7 +72,7 @@ func (o Options) tableOf(e lake.Entry) table {
 
 func (o Options) list(c *router.Call) error {
 	all := []table{}
-	for _, e := range o.Lake().List(c.Context(), "") {
+	for _, e := range o.Lake().List(c.Context()) {
 		if mayRead(c, e) {
 			all = append(all, o.tableOf(e))
 		}
