@@ -18,13 +18,10 @@ func (m *Member) Connect() *worker.Worker { return m.connect }
 // openConnect needs the node's schema registry. A node without connectors still serves the tables that they write.
 func (m *Member) openConnect(context.Context) (err error) {
 	store := m.config.ObjectStore
-	awaitUnused := func(ctx context.Context, namespace string) error {
-		return worker.AwaitTablesUnused(ctx, m.table.Load, m.metadata.NextTable, namespace)
-	}
 	m.lake, err = lake.Open(lake.Config{
 		Self: m.id.member, DataDir: m.dir, URL: store.URL, Opener: objectstore.Opener{Drivers: store.Drivers, Observer: m.metrics.ObjectStore()},
-		Encrypted: store.KeyFile != "", Table: m.table.Load, Define: m.metadata.Define, CatchUp: m.metadata.AwaitCurrent,
-		CopiedMs: m.repairs.CopiedMs, AwaitUnused: awaitUnused, Logger: m.config.Logger, Now: m.config.Now,
+		Encrypted: store.KeyFile != "", Table: m.table.Load, Define: m.metadata.Define, CatchUp: m.metadata.AwaitCurrent, Now: m.config.Now,
+		CopiedMs: m.repairs.CopiedMs, AwaitUnused: worker.TableGuard(m.table.Load, m.metadata.NextTable), Logger: m.config.Logger,
 	})
 	if err != nil || m.config.Connect == nil {
 		return err

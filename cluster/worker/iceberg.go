@@ -132,11 +132,18 @@ func (w *Worker) nodeOfIndex(name string) (node record.MemberID, exists bool) {
 	return 0, false
 }
 
-// AwaitTablesUnused waits until no task can write the tables of a namespace. It needs the newest metadata, but no Worker. next is like
-// Ports.NextTable. Error: fault.PolicyViolation unless the namespace's connector is stopped or gone.
+// TableGuard returns lake.Config.AwaitUnused, which needs no Worker. next is like Ports.NextTable.
 //
 // Unstable: it is for the node.
-func AwaitTablesUnused(ctx context.Context, table func() *placement.Table, next func() <-chan struct{}, namespace string) error {
+func TableGuard(table func() *placement.Table, next func() <-chan struct{}) func(ctx context.Context, namespace string) error {
+	return func(ctx context.Context, namespace string) error {
+		return awaitTablesUnused(ctx, table, next, namespace)
+	}
+}
+
+// awaitTablesUnused waits until no task can write the tables of a namespace. It needs the newest metadata. Error: fault.PolicyViolation
+// unless the namespace's connector is stopped or gone.
+func awaitTablesUnused(ctx context.Context, table func() *placement.Table, next func() <-chan struct{}, namespace string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	for {

@@ -326,7 +326,7 @@ func TestIcebergTablesAwaitTheirTasks(t *testing.T) {
 		}
 		changed := make(chan struct{})
 		close(changed)
-		err = worker.AwaitTablesUnused(t.Context(), table, func() <-chan struct{} { return changed }, "lake")
+		err = worker.TableGuard(table, func() <-chan struct{} { return changed })(t.Context(), "lake")
 		return looks, err
 	}
 	for _, target := range []report.State{report.Running, report.Paused} {
