@@ -78,7 +78,7 @@ func TestPlainJSON(t *testing.T) {
 	w.expectTypes("price double; mixed string; items list<struct>")
 	w.expect("price mixed items", `9 [1,"a"] null`, `8 "text" ((1 null) (2 b))`, "9.5 null ((0.5 null))")
 	for value, why := range map[string]string{
-		`{"price":"free"}`: "does not fit", `{"items":1}`: "since an earlier record", `{"PRICE":1}`: "cannot tell", `{"":1}`: "empty name",
+		`{"price":"free"}`: "does not fit", `{"items":1}`: "unlike an earlier record", `{"PRICE":1}`: "cannot tell", `{"":1}`: "empty name",
 		`{"price":9007199254740993}`: "does not fit",
 	} {
 		expectError(t, a.write(w.record(0, "5", value)), connect.ErrUnfit, why)

@@ -185,6 +185,7 @@ func TestRouteField(t *testing.T) {
 
 	delete(w.tables, low)
 	a = w.start(keyDynamic, "true", keyRouteField, "to")
+	a.expectWarning("was dropped")
 	a.deliver(w.record(0, "", `{"to":"Orders"}`))
 	w.expect("to", "Orders")
 	expectError(t, a.write(w.record(0, "", `{"to":"a/b"}`)), connect.ErrUnfit, "without a slash")

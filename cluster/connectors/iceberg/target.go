@@ -308,16 +308,21 @@ func (t *target) rebuildAdvice() string {
 		connector, remove, keyTables, reset)
 }
 
+// warningID returns the ID of the warning about a subject, and whether the user has yet to accept it.
+func (t *target) warningID(subject string) (id string, isShown bool) {
+	id = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(subject)))
+	return id, !slices.Contains(t.sink.task.Config.List(keyDismissed), id)
+}
+
 func (t *target) warnings() (all []string) {
 	if t.lost != nil {
-		if !strings.HasPrefix(t.lost.Why, "it was dropped") { // no reader is misled by a table that is gone
-			all = append(all, t.failure(t.lost).Error())
+		if id, isShown := t.warningID(t.Name.String() + t.lost.Why); isShown {
+			all = append(all, fmt.Sprintf("%v. If no record will need it, add %s to %s", t.failure(t.lost), id, keyDismissed))
 		}
 		return all
 	}
 	for subject, text := range t.Ledger.Warnings {
-		id := fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(t.Metadata().UUID+subject)))
-		if !slices.Contains(t.sink.task.Config.List(keyDismissed), id) {
+		if id, isShown := t.warningID(t.Metadata().UUID + subject); isShown {
 			text = fmt.Sprintf("table %q %s. The warning ends when the table is truncated or built again; to accept it, add %s to %s",
 				t.Name, text, id, keyDismissed)
 			if subject == subjectReset {
