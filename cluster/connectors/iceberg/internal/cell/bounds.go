@@ -22,7 +22,7 @@ func (r *Range) Add(v *Value) {
 	switch {
 	case !v.Set:
 		r.Nulls++
-	case v.IsNaN(r.Kind):
+	case (r.Kind == iceberg.Float || r.Kind == iceberg.Double) && v.IsNaN(r.Kind): // the call copies v
 		r.NaNs++
 	case !r.lowest.Set:
 		r.lowest.keep(v)

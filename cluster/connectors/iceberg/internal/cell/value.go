@@ -115,5 +115,8 @@ func Compare(k iceberg.Kind, a, b *Value) int {
 	case iceberg.String, iceberg.UUID, iceberg.Fixed, iceberg.Binary:
 		return bytes.Compare(a.Bytes, b.Bytes)
 	}
-	return cmp.Or(cmp.Compare(a.High, b.High), cmp.Compare(a.Int, b.Int))
+	if a.High != b.High {
+		return cmp.Compare(a.High, b.High)
+	}
+	return cmp.Compare(a.Int, b.Int)
 }

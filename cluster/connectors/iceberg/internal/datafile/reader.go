@@ -202,7 +202,7 @@ func (s *source) appendValue(dst []byte) []byte {
 	case s.kind == iceberg.Struct:
 		return s.appendFields(dst)
 	case s.kind != iceberg.List && s.kind != iceberg.Map:
-		dst = appendPrimitive(dst, s.kind, first.ready[0])
+		dst = appendPrimitive(dst, s.kind, &first.ready[0])
 		first.ready = first.ready[1:]
 		return dst
 	case definition == present:
@@ -234,7 +234,7 @@ func (s *source) skip() {
 	}
 }
 
-func appendPrimitive(dst []byte, k iceberg.Kind, v parquet.Value) []byte {
+func appendPrimitive(dst []byte, k iceberg.Kind, v *parquet.Value) []byte {
 	switch v.Kind() {
 	case parquet.Boolean:
 		if v.Boolean() {

@@ -227,7 +227,12 @@ func (w *Writer) shred(p *part, v *cell.Value, repetition int) error {
 			}
 		}
 	default:
-		p.values = append(p.values, w.primitive(&p.field.Type, v).Level(repetition, p.definition, p.column))
+		p.values = append(p.values, parquet.Value{})
+		value := &p.values[len(p.values)-1]
+		w.setPrimitive(value, &p.field.Type, v)
+		value.SetRepetitionLevel(repetition)
+		value.SetDefinitionLevel(p.definition)
+		value.SetColumnIndex(p.column)
 		if p.stats != nil {
 			p.stats.Add(v)
 		}
@@ -247,31 +252,28 @@ func (p *part) addNulls(repetition, definition int) {
 	}
 }
 
-func (w *Writer) primitive(t *iceberg.Type, v *cell.Value) parquet.Value {
-	switch t.Kind {
-	case iceberg.Boolean:
-		return parquet.BooleanValue(v.Int != 0)
-	case iceberg.Int, iceberg.Date:
-		return parquet.Int32Value(int32(v.Int))
-	case iceberg.Float:
-		return parquet.FloatValue(float32(v.Float()))
-	case iceberg.Double:
-		return parquet.DoubleValue(v.Float())
-	case iceberg.String, iceberg.Binary:
-		return parquet.ByteArrayValue(v.Bytes)
-	case iceberg.UUID, iceberg.Fixed:
-		return parquet.FixedLenByteArrayValue(v.Bytes)
-	case iceberg.Decimal:
-		if t.Precision <= int32Digits {
-			return parquet.Int32Value(int32(v.Int))
-		}
-		if t.Precision > int64Digits {
-			from := len(w.decimals)
-			w.decimals = v.AppendDigits(w.decimals, cell.DecimalBytes(t.Precision))
-			return parquet.FixedLenByteArrayValue(w.decimals[from:])
-		}
+// setPrimitive stores a value in its place, because a parquet.Value is slow to return and to copy.
+func (w *Writer) setPrimitive(to *parquet.Value, t *iceberg.Type, v *cell.Value) {
+	switch kind := t.Kind; {
+	case kind == iceberg.String, kind == iceberg.Binary:
+		*to = parquet.ByteArrayValue(v.Bytes)
+	case kind == iceberg.Boolean:
+		*to = parquet.BooleanValue(v.Int != 0)
+	case kind == iceberg.Int, kind == iceberg.Date, kind == iceberg.Decimal && t.Precision <= int32Digits:
+		*to = parquet.Int32Value(int32(v.Int))
+	case kind == iceberg.Float:
+		*to = parquet.FloatValue(float32(v.Float()))
+	case kind == iceberg.Double:
+		*to = parquet.DoubleValue(v.Float())
+	case kind == iceberg.UUID, kind == iceberg.Fixed:
+		*to = parquet.FixedLenByteArrayValue(v.Bytes)
+	case kind == iceberg.Decimal && t.Precision > int64Digits:
+		from := len(w.decimals)
+		w.decimals = v.AppendDigits(w.decimals, cell.DecimalBytes(t.Precision))
+		*to = parquet.FixedLenByteArrayValue(w.decimals[from:])
+	default:
+		*to = parquet.Int64Value(v.Int)
 	}
-	return parquet.Int64Value(v.Int)
 }
 
 // Close ends the file.
