@@ -36,7 +36,10 @@ func waiting(format string, args ...any) error {
 // apply buffers what the first record does to the table, and reports whether it does anything.
 func (t *target) apply(ctx context.Context, from *topic, records []connect.Record) (applied bool, err error) {
 	e := edit{Record: &records[0], topic: from}
-	if e.Change, _ = change.Of(e.Value); len(e.Headers) > 0 {
+	if _, mayBeChange := e.Value.Field("op"); mayBeChange { // Of would search a plain row four times
+		e.Change, _ = change.Of(e.Value)
+	}
+	if len(e.Headers) > 0 {
 		e.sequence, e.captured = origin.Captured(e.Headers)
 		if e.exact, err = change.ExactOf(e.Headers); err != nil {
 			return false, unfit("its header %s cannot be read", change.HeaderExact)

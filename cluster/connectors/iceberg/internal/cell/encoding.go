@@ -8,6 +8,7 @@ package cell
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -96,6 +97,15 @@ func (v *Value) Decode(b []byte) (rest []byte) {
 		b = b[1:]
 	}
 	return b
+}
+
+// DecodeFields is Decode for the first fields of a struct. It leaves the others out.
+func (v *Value) DecodeFields(b []byte, count int) {
+	v.Set, v.Parts, b = true, slices.Grow(v.Parts[:0], count), b[1:]
+	for i := 0; i < count && b[0] != tagClose; i++ {
+		v.Parts = v.Parts[:i+1]
+		b = v.Parts[i].Decode(b)
+	}
 }
 
 // AppendKey appends a field's value so that the bytes of two keys are equal only if their values are. A null adds nothing, so a key

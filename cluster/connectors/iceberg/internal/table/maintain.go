@@ -134,14 +134,12 @@ func (t *Table) mergeData(ctx context.Context, group []*file, e *edit, x *tableI
 				if f.deleted.has(at) {
 					return nil
 				}
-				if x != nil || convert != nil {
-					values.Decode(row)
-				}
 				if x != nil {
-					key = t.keyOf(key[:0], &values)
+					key = t.keyOf(key[:0], row)
 					err = x.move(key, location{f.id, at}, location{id, w.Rows()})
 				}
 				if err == nil && convert != nil {
+					values.Decode(row)
 					err = convert(&values)
 					converted = cell.Append(converted[:0], values)
 					row = converted

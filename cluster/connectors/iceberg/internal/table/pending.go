@@ -151,12 +151,16 @@ func (t *Table) stage(ctx context.Context, values string) error {
 	return err
 }
 
-// keyOf appends the key of a decoded row.
-func (t *Table) keyOf(dst []byte, row *cell.Value) []byte {
-	from := len(dst)
+// keyOf appends the key of an encoded row. Keys usually come first, so it decodes only as far as it has to.
+func (t *Table) keyOf(dst, row []byte) []byte {
+	from, count := len(dst), 0
 	for _, at := range t.keyColumns {
-		if at < len(row.Parts) {
-			dst = cell.AppendKey(dst, &t.fields[at], &row.Parts[at])
+		count = max(count, at+1)
+	}
+	t.row.DecodeFields(row, count)
+	for _, at := range t.keyColumns {
+		if at < len(t.row.Parts) {
+			dst = cell.AppendKey(dst, &t.fields[at], &t.row.Parts[at])
 		}
 	}
 	return shortKey(dst, from, t.Ledger.Key.Repeats)
@@ -164,19 +168,16 @@ func (t *Table) keyOf(dst []byte, row *cell.Value) []byte {
 
 // SameKey reports whether two encoded rows have the same key.
 func (t *Table) SameKey(a, b []byte) bool {
-	t.row.Decode(a)
-	t.scratch = t.keyOf(t.scratch[:0], &t.row)
+	t.scratch = t.keyOf(t.scratch[:0], a)
 	end := len(t.scratch)
-	t.row.Decode(b)
-	t.scratch = t.keyOf(t.scratch, &t.row)
+	t.scratch = t.keyOf(t.scratch, b)
 	return bytes.Equal(t.scratch[:end], t.scratch[end:])
 }
 
 // changeOf returns the change to the key of an encoded row.
 func (t *Table) changeOf(row []byte) *keyChange {
 	t.dirty = true
-	t.row.Decode(row)
-	t.scratch = t.keyOf(t.scratch[:0], &t.row)
+	t.scratch = t.keyOf(t.scratch[:0], row)
 	c := t.changes[string(t.scratch)]
 	if c == nil {
 		if c = (&keyChange{}); t.changes == nil {

@@ -12,9 +12,11 @@ package table
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/datafile"
@@ -61,8 +63,8 @@ func (t *Table) findFormerRows(ctx context.Context) (_ *upsert, err error) {
 	u := &upsert{added: make([]keyedRow, 0, len(t.changes)), deletions: deletions{}, partials: map[*file]map[int64]keyedRow{}}
 	x, repeats := t.index(), t.Ledger.Key.Repeats
 	var former []location
-	for _, key := range slices.Sorted(maps.Keys(t.changes)) {
-		c := t.changes[key]
+	for _, c := range sortChanges(t.changes) {
+		key := c.key
 		if former = former[:0]; !t.truncated && len(t.files) > 0 {
 			if former, err = x.find(former, key, c.removes); cmp.Or(err, ctx.Err()) != nil {
 				return nil, cmp.Or(err, ctx.Err())
@@ -96,6 +98,29 @@ func (t *Table) findFormerRows(ctx context.Context) (_ *upsert, err error) {
 		}
 	}
 	return u, nil
+}
+
+// sortedChange has the first bytes of its key, which decide most comparisons without a read of the key.
+type sortedChange struct {
+	head uint64
+	key  string
+	*keyChange
+}
+
+func sortChanges(changes map[string]*keyChange) []sortedChange {
+	sorted := make([]sortedChange, 0, len(changes))
+	for key, c := range changes {
+		var head [8]byte
+		copy(head[:], key)
+		sorted = append(sorted, sortedChange{binary.BigEndian.Uint64(head[:]), key, c})
+	}
+	slices.SortFunc(sorted, func(a, b sortedChange) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
+		return strings.Compare(a.key, b.key)
+	})
+	return sorted
 }
 
 // completedBytes bounds the completed rows in memory. The values that a source has not sent are the large ones.
