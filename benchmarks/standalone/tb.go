@@ -3,6 +3,7 @@ package standalone
 import (
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -37,6 +38,16 @@ func (t *TB) Helper() {}
 
 // Cleanup registers f to run after the function.
 func (t *TB) Cleanup(f func()) { t.cleanups = append(t.cleanups, f) }
+
+// TempDir returns a new directory, which is removed after the function.
+func (t *TB) TempDir() string {
+	dir, err := os.MkdirTemp("", "millstream-benchmark-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
 
 // Fatal ends the function.
 func (t *TB) Fatal(args ...any) { t.Fatalf("%s", fmt.Sprint(args...)) }

@@ -27,7 +27,7 @@ var testPackages = []string{
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
 var realServers = []string{
 	"tests/harness", "tests/servers", "tests/kafkaserver", "tests/connectworker", "tests/capturing", "tests/integration",
-	"tests/counter", "tests/servers/mongoserver", "tests/servers/seaweedfs", "tests/sql/tpch",
+	"tests/counter", "tests/servers/mongoserver", "tests/servers/seaweedfs", "tests/sql/tpch", "tests/lakereaders",
 }
 
 // clientState is what topology may know of state: it links no engine.
