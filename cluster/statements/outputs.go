@@ -1,6 +1,8 @@
 package statements
 
 import (
+	"cmp"
+
 	"github.com/millstream-io/millstream/topology/sql"
 )
 
@@ -15,32 +17,45 @@ type Output struct {
 type outputs struct {
 	of      *catalog
 	byTopic map[string]*Output
+	owned   map[string]*Output // the topics that CREATE TABLE or CREATE STREAM has made without a KAFKA_TOPIC
 }
 
 // OutputOf describes a topic that a query writes or has created, and returns nil for any other. A declaration over a topic that
 // other clients write does not count, because it may name only some fields. It does not block. It is not a method, because
 // Engine's methods are public API.
-func OutputOf(e *Engine, topic string) *Output {
+func OutputOf(e *Engine, topic string) *Output { return e.currentOutputs().byTopic[topic] }
+
+// OwnTopicOf is OutputOf, but also describes the topic that a table or a stream has made for itself.
+//
+// Unstable: it is for the node.
+func OwnTopicOf(e *Engine, topic string) *Output {
+	all := e.currentOutputs()
+	return cmp.Or(all.byTopic[topic], all.owned[topic])
+}
+
+func (e *Engine) currentOutputs() *outputs {
 	c, _ := e.catalog()
 	all := e.outputs.Load()
 	if all == nil || all.of != c {
-		all = &outputs{of: c, byTopic: map[string]*Output{}}
-		add := func(s sql.Source) {
+		all = &outputs{of: c, byTopic: map[string]*Output{}, owned: map[string]*Output{}}
+		add := func(to map[string]*Output, s sql.Source) {
 			r := &Output{Table: s.Table}
 			r.Reader, r.Err = sql.NewRecordReader(s, e.formats)
-			all.byTopic[s.Topic] = r
+			to[s.Topic] = r
 		}
 		for _, s := range c.sources {
 			if s.Derived && !s.plainView() || s.OwnsTopic && hasFineKey(s.Source) { // the fields of such keys do not identify rows
-				add(s.Source)
+				add(all.byTopic, s.Source)
+			} else if s.OwnsTopic && !s.plainView() {
+				add(all.owned, s.Source)
 			}
 		}
 		for _, q := range c.live(anyQuery) {
 			if all.byTopic[q.Sink.Topic] == nil {
-				add(q.Sink)
+				add(all.byTopic, q.Sink)
 			}
 		}
 		e.outputs.Store(all)
 	}
-	return all.byTopic[topic]
+	return all
 }

@@ -16,6 +16,19 @@ func (s *setup) readsDeclarations() bool {
 	return s.plugin.Name == iceberg.SinkName && strings.EqualFold(strings.TrimSpace(s.config["schema"]), "sql")
 }
 
+// readsOwnTopics reports whether a sink does so also for the topics that SQL's tables and streams have made. Other sinks have been
+// released without that.
+func (s *setup) readsOwnTopics() bool {
+	return s.plugin.Name == iceberg.SinkName && !strings.EqualFold(strings.TrimSpace(s.config["schema"]), "infer")
+}
+
+func (w *Worker) ownTopic(topic string) *statements.Output {
+	if w.ports.SQL == nil || w.ports.SQL() == nil {
+		return w.result(topic)
+	}
+	return statements.OwnTopicOf(w.ports.SQL(), topic)
+}
+
 // undeclaredError is no fault of a record: the attempt ends, and is retried.
 type undeclaredError struct{ error }
 

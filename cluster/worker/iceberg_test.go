@@ -338,3 +338,15 @@ func TestIcebergTablesAwaitTheirTasks(t *testing.T) {
 		t.Errorf("it has looked %d times: %v", looks, err)
 	}
 }
+
+// Goal: a table that SQL has created needs no setting for its types. Method: a key whose bytes begin like a schema id, and a date.
+func TestIcebergSinkReadsTablesOfSQL(t *testing.T) {
+	var l lender
+	withMember(t, l.config(), func(w world) {
+		w.ok(failed(w.m.SQL().Execute(w.ctx, statements.Request{
+			Text: "SET dialect = 'postgres'; CREATE TABLE t (id bigint PRIMARY KEY, d date); INSERT INTO t VALUES (16777216, '2020-01-01')",
+		})))
+		w.create("lake", "class=iceberg-sink topics=t")
+		w.becomes(func() any { return l.written.String() }, `{"id":16777216,"d":"2020-01-01"} true;`)
+	})
+}

@@ -31,6 +31,8 @@ func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 		describe = func(topic string) (*statements.Output, error) { return w.declaration(s.owner, topic) }
 	} else if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
 		return nil
+	} else if s.readsOwnTopics() {
+		describe = func(topic string) (*statements.Output, error) { return w.ownTopic(topic), nil }
 	}
 	type known struct {
 		of   *statements.Output

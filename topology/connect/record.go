@@ -28,6 +28,10 @@ type Record struct {
 	// Digest is 16 hex digits of the stored timestamp, key, value and headers. With Place, it identifies a record even if the cluster has
 	// gone back to a snapshot. It is set only for a Bookkeeper that is no Skipper.
 	Digest string
+	// StoredKey and StoredValue are the bytes in a sink's topic, before converters and transforms. They are valid during Write.
+	//
+	// Unstable: they are for the engine.
+	StoredKey, StoredValue []byte
 }
 
 // Partition identifies a partition of a topic.

@@ -1,6 +1,8 @@
 package iceberg
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/convert"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
@@ -44,6 +47,9 @@ func (t *target) apply(ctx context.Context, from *topic, records []connect.Recor
 		if e.exact, err = change.ExactOf(e.Headers); err != nil {
 			return false, unfit("its header %s cannot be read", change.HeaderExact)
 		}
+	}
+	if _, hasSource := e.Source.Tree.(data.Object); !hasSource && !e.captured { // an application's own fields may be called op and after
+		e.Change = change.Change{}
 	}
 	if !t.decided {
 		t.decide(&e, records)
@@ -107,7 +113,8 @@ func (t *target) rowOf(e *edit, v data.Value, notes map[string]change.Note) (col
 		if hasFields {
 			t.Ledger.Warn("raw", "has only the column value, because its first record had no fields, and later records have some")
 		}
-		row.Members, row.Schema, row.Plain = data.Object{{Name: "value", Value: append([]byte{}, data.AppendText(nil, v)...)}}, rawSchema, false
+		value := t.sink.appendExact([]byte{}, "value.converter", v, e.StoredValue)
+		row.Members, row.Schema, row.Plain = data.Object{{Name: "value", Value: value}}, rawSchema, false
 	case !hasFields:
 		return row, unfit("the value has no fields to make columns of, unlike the table's other records: check value.converter")
 	default:
@@ -130,7 +137,7 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	}
 	// SQL has the key's columns in the row.
 	if e.Key.Tree != nil && !(e.Value.Schema != nil && isKeyInRow(e.Key, e.Value)) && (t.evolves() || t.hasColumn(columns.Key)) {
-		row.Key = t.keyText(e.Key)
+		row.Key = t.keyText(e, e.Key)
 	}
 	if t.row, err = t.encode(ctx, e, &row, t.row[:0]); err != nil {
 		return false, err
@@ -209,6 +216,20 @@ func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, 
 		t.noteLosses()
 	}
 	return true, nil
+}
+
+// appendExact appends a key or a value as text or bytes. The converter auto reads "a" and a as the same text, and [1, 2] and [1,2] as
+// the same array, so it takes the stored bytes instead, unless they have a schema or a transform may have changed the value.
+func (s *sink) appendExact(dst []byte, converter string, v data.Value, stored []byte) []byte {
+	c := s.task.Config
+	isGuessed := stored != nil && c["transforms"] == "" && cmp.Or(c[converter], "auto") == "auto"
+	if isGuessed && !convert.HasSchemaID(stored) && !(v.Schema != nil && bytes.HasPrefix(stored, []byte(`{"schema"`))) {
+		return append(dst, stored...)
+	}
+	if v.Tree == nil {
+		return dst
+	}
+	return data.AppendText(dst, v)
 }
 
 func (t *target) hasColumn(name string) bool {

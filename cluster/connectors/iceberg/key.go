@@ -13,15 +13,19 @@ package iceberg
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
+	"hash/crc32"
 	"reflect"
 	"slices"
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
+	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/connect/origin"
@@ -70,7 +74,10 @@ func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
 		return p, unfit("the record's key is not that of the table's rows, or differs from the row's fields of the same names: check " +
 			"key.converter, and that transforms change both alike")
 	default:
-		p.row.Key = t.keyText(key)
+		if err := t.checkTextKey(key, gone); err != nil {
+			return p, err
+		}
+		p.row.Key = t.keyText(e, key)
 		p.former = columns.Row{Plain: true, Key: p.row.Key}
 	}
 	p.deletes = gone
@@ -87,6 +94,12 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 	}
 	former := e.Before
 	_, keyHasFields := e.Key.Tree.(data.Object)
+	if p.puts && e.Key.Tree != nil && !keyHasFields && t.Ledger.KeyShape == "" {
+		id, _ := data.Value{Schema: p.row.Schema, Tree: p.row.Members}.Field(t.idColumns[0])
+		if id.Tree != nil && !bytes.Equal(data.AppendText(nil, id), data.AppendText(nil, e.Key)) {
+			t.Ledger.KeyShape = shapeNoID
+		}
+	}
 	switch {
 	case p.puts && !has(data.Value{Tree: p.row.Members}):
 		return unfit("the record has no value for a column of %s", keyIDColumns)
@@ -99,11 +112,11 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 	case p.puts:
 	case e.Op == "" && e.captured && e.sequence.IsSecond(): // the tombstone after a delete event
 		return nil
-	case e.Key.Tree != nil && !keyHasFields && len(t.idColumns) == 1:
+	case e.Key.Tree != nil && !keyHasFields && len(t.idColumns) == 1 && t.Ledger.KeyShape != shapeNoID:
 		former = data.Value{Tree: data.Object{{Name: t.idColumns[0], Value: e.Key.Tree}}}
 	default:
-		return unfit("the deletion has no value for a column of %s: remove that setting, or capture the table with REPLICA IDENTITY FULL",
-			keyIDColumns)
+		return unfit("the deletion has no value for a column of %s: build the table again without that setting, or capture "+
+			"the table with REPLICA IDENTITY FULL", keyIDColumns)
 	}
 	if p.deletes = has(former); p.deletes {
 		p.former = columns.Row{Schema: former.Schema, Plain: former.Schema == nil}
@@ -176,11 +189,38 @@ func (t *target) hasTextKey() bool {
 	return len(at) == 1 && fields[at[0]].Name == columns.Key
 }
 
-// keyText returns the value of ms_key, which is valid until the next call. Bytes that are no text look as in PostgreSQL.
-func (t *target) keyText(key data.Value) []byte {
-	if t.key = append(t.key[:0], 0)[:0]; key.Tree != nil { // not nil, since an empty key is a key
-		t.key = data.AppendText(t.key, key)
+// The values of Ledger.KeyShape.
+const (
+	shapeTransformed = "object" // transforms have given the rows keys with fields
+	shapeNoID        = "no id"  // a key was not the value of id-columns
+)
+
+// keyReading identifies the settings that may change the text of a key.
+func keyReading(c connect.Config) string {
+	text, _ := json.Marshal([]any{cmp.Or(c["key.converter"], "auto"), c.Below("key.converter."), c["transforms"], c.Below("transforms.")})
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text))
+}
+
+// checkTextKey notices keys whose text would not find the rows that they mean.
+func (t *target) checkTextKey(key data.Value, gone bool) error {
+	if was := t.Ledger.KeyReading; was != t.sink.keyReading {
+		if t.Ledger.KeyReading = t.sink.keyReading; was != "" {
+			t.Ledger.Warn("reading "+t.sink.keyReading, "was written with another key.converter or other transforms. If they have changed the "+
+				"text of keys, updates and deletes miss its earlier rows")
+		}
 	}
+	switch _, hasFields := key.Tree.(data.Object); {
+	case !gone && hasFields && t.sink.task.Config["transforms"] != "":
+		t.Ledger.KeyShape = shapeTransformed
+	case gone && !hasFields && t.Ledger.KeyShape == shapeTransformed:
+		return unfit("the tombstone has a simple key, and the transforms have given the table's rows keys with fields, so it names no row")
+	}
+	return nil
+}
+
+// keyText returns the value of ms_key, which is valid until the next call. Bytes that are no text look as in PostgreSQL.
+func (t *target) keyText(e *edit, key data.Value) []byte {
+	t.key = t.sink.appendExact(append(t.key[:0], 0)[:0], "key.converter", key, e.StoredKey) // not nil, since an empty key is a key
 	if !utf8.Valid(t.key) || bytes.IndexByte(t.key, 0) >= 0 || bytes.HasPrefix(t.key, []byte(`\x`)) {
 		t.key = hex.AppendEncode([]byte(`\x`), t.key)
 	}

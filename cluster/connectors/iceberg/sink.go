@@ -38,6 +38,8 @@ type sink struct {
 	router   *router
 	interval time.Duration
 
+	keyReading string
+
 	readings, receipts map[connect.Partition]string
 	topics             map[string]*topic
 	targets            map[iceberg.Name]*target
@@ -83,7 +85,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	if s.env.Catalog, err = openCatalog(ctx, s.task); err != nil {
 		return err
 	}
-	s.interval, s.topics = c.Duration(keyInterval), map[string]*topic{}
+	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
 	s.targets, s.routes = map[iceberg.Name]*target{}, map[string][]*target{}
 	for _, p := range parts {
 		if s.topics[p.Topic] == nil {

@@ -28,7 +28,7 @@ func (w *world) change(op, key, before, after string) connect.Record {
 func TestAppend(t *testing.T) {
 	w := newWorld(t)
 	a := w.start()
-	late := w.record(2, `"k"`, `{"n":2,"_row_id":"r","ms_offset":9}`)
+	late := w.record(2, `7`, `{"n":2,"_row_id":"r","ms_offset":9}`)
 	late.Time = late.Time.Add(-48 * time.Hour)
 	must(t, a.write(w.record(0, "", `{"n":1}`), late, w.record(2, `{"id":1}`, "")))
 	held, err := a.Held(t.Context())
@@ -37,7 +37,7 @@ func TestAppend(t *testing.T) {
 	}
 	must(t, a.commit())
 	w.expect("n ms_key ms_partition ms_offset ms_row_id source_ms_offset",
-		"1 null 0 0 null null", "2 k 2 0 r 9", `null {"id":1} 2 1 null null`)
+		"1 null 0 0 null null", "2 7 2 0 r 9", `null {"id":1} 2 1 null null`)
 	if files := a.Figures()["table_files"]; files != 2 {
 		t.Errorf("%d files", files)
 	}
@@ -324,4 +324,31 @@ func TestManyLargeUnsentValues(t *testing.T) {
 	if rows := w.rows(orders, "n", "text"); len(rows) != 10 || len(slices.Compact(rows)) != 1 || rows[0] != "(2 "+large+")" {
 		t.Errorf("%d rows: %.20q", len(rows), rows)
 	}
+}
+
+// Goal: keys that differ in the topic name different rows, and a key that cannot find its row is not passed over in silence.
+func TestTextKeys(t *testing.T) {
+	w := newWorld(t)
+	w.info.Compacted = true
+	a := w.start()
+	quoted := func(value string) connect.Record {
+		r := w.record(0, `"1"`, value)
+		r.StoredKey = []byte(`"1"`)
+		return r
+	}
+	a.deliver(w.record(0, `1`, `{"n":1}`), quoted(`{"n":2}`), w.record(0, `[1, 2]`, `{"n":3}`), w.record(0, `[1,2]`, `{"n":4}`))
+	a.deliver(quoted(""), w.record(0, `5`, `{"op":"u","after":{"n":0},"n":5}`)) // without a source, that is no change event
+	w.expect("n", "1", "3", "4", "5")
+	a.expectWarning("")
+
+	a.task.Config["transforms"] = "toKey"
+	a.keyReading = keyReading(a.task.Config)
+	a.deliver(w.record(0, `{"id":1}`, `{"n":6}`))
+	a.expectWarning("other transforms")
+	expectError(t, a.write(w.record(0, `1`, "")), connect.ErrUnfit, "names no row")
+
+	w = newWorld(t)
+	a = w.start(keyIDColumns, "id")
+	a.deliver(w.record(0, `"user-2"`, `{"id":"2"}`))
+	expectError(t, a.write(w.record(0, `"user-2"`, "")), connect.ErrUnfit, "the deletion has no value")
 }

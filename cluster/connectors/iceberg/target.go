@@ -235,6 +235,13 @@ func (t *target) commitRows(ctx context.Context) error {
 		}
 	}
 	t.Properties[iceberg.PropertyTopics] = strings.Join(t.topics, ",")
+	if key := t.Ledger.Key; t.Ledger.Upsert {
+		ids := make([]string, 0, len(key.Columns))
+		for i := 0; i < len(key.Columns) && !key.Repeats; i++ {
+			ids = append(ids, strconv.Itoa(key.Columns[i]))
+		}
+		t.Properties[iceberg.PropertyKey] = strings.Join(ids, ",")
+	}
 	t.Properties[iceberg.PropertyMode] = modeName(t.Ledger.Upsert)
 	t.Properties[iceberg.PropertyNewest] = strconv.FormatInt(t.newestMs, 10)
 	t.sink.hold(fileBytes)

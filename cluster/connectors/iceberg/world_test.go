@@ -175,6 +175,9 @@ func (w *world) record(p record.Partition, key, value string) connect.Record {
 	r := connect.Record{Topic: "orders", Time: w.now, Place: connect.Place{Partition: connect.Partition{Topic: "orders", Number: p}}}
 	r.Place.Offset = w.offsets[p]
 	w.offsets[p]++
+	if key != "" {
+		r.StoredKey = []byte(strings.Trim(key, `"`)) // a producer writes text without quotes
+	}
 	for text, into := range map[*string]*data.Value{&key: &r.Key, &value: &r.Value} {
 		if *text != "" {
 			var err error

@@ -107,6 +107,8 @@ const (
 	PropertyTopics = "millstream.topics"
 	// PropertyNewest is the latest timestamp of a committed record, in Unix milliseconds.
 	PropertyNewest = "millstream.newest-record-ms"
+	// PropertyKey lists, with commas, the field IDs of an upserted table's key. Iceberg's own identifier fields may not be optional.
+	PropertyKey = "millstream.key"
 	// PropertyMode is "append" or "upsert".
 	PropertyMode = "millstream.mode"
 )

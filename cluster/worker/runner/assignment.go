@@ -129,6 +129,7 @@ func (f *fetched) size() int { return len(f.Key) + len(f.Value) + 64 }
 // describe sets all of r but its key and value.
 func (f *fetched) describe(r *connect.Record) {
 	*r = connect.Record{Topic: f.part.topic.Name, Headers: f.Headers, Place: connect.Place{Partition: f.part.name(), Offset: f.Offset}}
+	r.StoredKey, r.StoredValue = f.Key, f.Value
 	if f.TimestampMs != record.NoTimestamp {
 		r.Time = time.UnixMilli(f.TimestampMs).UTC()
 	}

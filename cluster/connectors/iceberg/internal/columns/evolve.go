@@ -126,7 +126,9 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 	case err == nil:
 		fields[at] = merged
 	case !isDeclared:
-		return nil, fmt.Errorf("%v, unlike an earlier record: give the field one type with a transform", err) // %v: it is no Conflict
+		// %v: it is no Conflict.
+		return nil, fmt.Errorf("%v, unlike an earlier record: cast the field to the column's type with a transform, or give it another "+
+			"type that way and build the table again", err)
 	case !e.Rename:
 		return nil, err
 	case isRenamed && fields[at].Type.Kind == iceberg.String:

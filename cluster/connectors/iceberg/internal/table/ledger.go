@@ -25,6 +25,10 @@ type Ledger struct {
 	Upsert bool `json:"upsert,omitempty"`
 	Raw    bool `json:"raw,omitempty"` // values are not taken apart
 	Key    Key  `json:"key,omitzero"`
+	// KeyReading identifies the settings that have given the column ms_key its text.
+	KeyReading string `json:"key-reading,omitempty"`
+	// KeyShape is set once a record's key has shown that a tombstone with a simple key cannot name a row.
+	KeyShape string `json:"key-shape,omitempty"`
 
 	Offsets  map[string]Offset `json:"offsets,omitempty"`  // by TOPIC/PARTITION
 	Warnings map[string]string `json:"warnings,omitempty"` // by subject; a truncation ends them

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
@@ -124,6 +125,10 @@ func (d *description) add(m *iceberg.Metadata) {
 	schema, keys := m.Schema(), map[int]bool{}
 	for _, id := range schema.Identifiers {
 		keys[id] = true
+	}
+	for text := range strings.SplitSeq(m.Properties[iceberg.PropertyKey], ",") {
+		id, err := strconv.Atoi(text)
+		keys[id] = keys[id] || err == nil
 	}
 	for _, f := range schema.Fields {
 		d.Columns = append(d.Columns, column{f.Name, typeName(f.Type), f.Required, keys[f.ID]})
