@@ -67,6 +67,7 @@ const (
 // hint has the types that a captured table has in its database, for records in plain JSON.
 type hint struct {
 	fetched       bool
+	inSnapshot    bool // the last record was
 	row, envelope *data.Schema
 	asked         map[string]bool // the fields without a column that it was fetched for
 	awaited       []string        // those that it has lacked
@@ -78,7 +79,9 @@ func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
 func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []byte) ([]byte, error) {
 	hinted := row.Plain && e.captured && t.sink.task.Config[keySchema] != "infer" && t.sink.services.CapturedRow != nil
 	if hinted {
-		if err := t.setHint(ctx, e, row, !e.topic.fetched); err != nil {
+		beginsSnapshot := e.sequence.Snapshot && !e.topic.inSnapshot // as the source demands after a column has got another type
+		e.topic.inSnapshot = e.sequence.Snapshot
+		if err := t.setHint(ctx, e, row, !e.topic.fetched || beginsSnapshot); err != nil {
 			return dst, err
 		}
 	}

@@ -8,10 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 func schemaOf(t data.Type, name string) *data.Schema {
@@ -173,4 +175,18 @@ func TestOutdatedDescription(t *testing.T) {
 	}
 	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"day":"2026-01-01"}`))
 	w.expectTypes("id int; day date")
+}
+
+// Goal: after real has become double precision, the source's snapshot widens the column, also if its values would fit.
+func TestSnapshotWidens(t *testing.T) {
+	w, id := newWorld(t), schemaOf(data.TypeInt32, "")
+	w.captured = structOf("id", id, "f", schemaOf(data.TypeFloat32, ""))
+	a := w.start()
+	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"f":0.5}`))
+	w.captured = structOf("id", id, "f", schemaOf(data.TypeFloat64, ""))
+	again := w.change("r", `{"id":1}`, "", `{"id":1,"f":0.1}`)
+	again.Headers = []record.Header{{Key: origin.Header, Value: []byte("db")}, origin.SnapshotHeader(9, 1)}
+	a.deliver(again)
+	w.expectTypes("id int; f double")
+	w.expect("f", "0.1")
 }

@@ -36,7 +36,10 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 			return cell.AppendInt(dst, whole), nil
 		}
 	case iceberg.Float, iceberg.Double:
-		value = floatOf(t.Kind, v.Tree)
+		// 0.1 looks the same for both types, so only the schema shows that the column has to be widened.
+		if isNarrower := t.Kind == iceberg.Float && v.Schema != nil && v.Schema.Type == data.TypeFloat64; !isNarrower {
+			value = floatOf(t.Kind, v.Tree)
+		}
 	case iceberg.Decimal:
 		return e.appendDecimal(dst, n, v)
 	case iceberg.Date, iceberg.Timestamp, iceberg.TimestampTZ:
