@@ -78,6 +78,9 @@ func (p *promotion) prepare(ctx context.Context) error {
 	if _, err := p.look(ctx); err != nil {
 		return err
 	}
+	if err := schemasync.CheckRecords(ctx, p.env, p.topics); err != nil {
+		return refusal([]string{err.Error()})
+	}
 	if _, err := p.copyMetadata(ctx); err != nil && !errors.Is(err, metasync.ErrBehind) {
 		return p.metadataRefusal(err)
 	}

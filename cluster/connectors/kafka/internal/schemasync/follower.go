@@ -115,7 +115,7 @@ func (f *follower) copy(ctx context.Context, due bool, topics []mirror.Topic, ne
 		turn = refreshTurn
 	}
 	if due && f.status.Load().err == nil { // while records wait, there are no new ones
-		f.samples.takeCopies(ctx, f.env, topics, partitionsInTurn)
+		f.samples.takeCopies(ctx, f.env, topics)
 	}
 	f.sampleNew(ctx, due)
 	next.reviewed = f.first.taken // if the copy fails, its warning stands for the review

@@ -22,6 +22,7 @@ const (
 	omitContextID
 	omitGUID
 	omitUnsampled
+	omitUnsampledAtCut
 	omitValidation
 	omitLate
 	omitUnreadContexts
@@ -75,6 +76,10 @@ var omissionTexts = [...]mirror.Finding{
 	omitUnsampled: {
 		What:   "no records of these topics could be read in time, so their schema ids are not checked",
 		Remedy: "the running mirror checks them: see `millstream mirror status`",
+	},
+	omitUnsampledAtCut: {
+		What:   "no records of these topics could be checked in time, so the promotion cannot tell whether they fit their schemas",
+		Remedy: "unless the mirror had caught up without a warning about their schema ids, read some of their records with this registry",
 	},
 	omitValidation: {
 		What:   "no schemas are copied, and these topics validate schema ids, so they will reject every record after the promotion",

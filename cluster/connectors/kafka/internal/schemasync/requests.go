@@ -94,11 +94,10 @@ func Finish(ctx context.Context, env *site.Env, last, force bool, promoted ...mi
 		omitted.addValidating(topics)
 		warnings = omitted.warnings()
 	default:
-		var sampled samples
 		if len(promoted) == 0 {
 			promoted = topics
 		}
-		sampled.takeCopies(ctx, env, promoted, max(partitionsInTurn, len(promoted)))
+		sampled, unread := samplePromoted(ctx, env, promoted)
 		result, err := lastCopy(ctx, env, force)
 		switch {
 		case holdsRecords(err, result.here) && !force:
@@ -108,9 +107,10 @@ func Finish(ctx context.Context, env *site.Env, last, force bool, promoted ...mi
 		}
 		if !holdsRecords(err, result.here) {
 			result.reviewRecords(ctx, env.Target.Schemas, &sampled, topics)
-			if misfits := (omissions{omitMisfit: result.omitted[omitMisfit]}); len(misfits[omitMisfit]) > 0 && !force {
-				return nil, fmt.Errorf("%s with `millstream mirror alter %s %s=RE`, or use --force", misfits.warnings()[0], name, keyUnchecked)
+			if err := misfitRefusal(env, result.omitted); err != nil && !force {
+				return nil, err
 			}
+			result.omitted.addUnchecked(sampled, unread)
 			warnings = append(warnings, result.omitted.warnings()...)
 		}
 		if copies := result.here.Origin != "" || result.content != nil && result.Origin != ""; copies && !last && !result.here.Released {

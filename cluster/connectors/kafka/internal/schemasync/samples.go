@@ -223,8 +223,8 @@ type samples struct {
 	next   int // the partition whose turn it is
 }
 
-// takeCopies samples the next partitions of those topics that are mirrored. The first partitions of all topics come first.
-func (s *samples) takeCopies(ctx context.Context, env *site.Env, topics []mirror.Topic, partitions int) {
+// keepChecked keeps a sample of only those topics that are mirrored and checked, and returns their partitions, the first of each first.
+func (s *samples) keepChecked(env *site.Env, topics []mirror.Topic) []mirror.Partition {
 	checks, kept := checkedTopics(env), map[string]*topicSample{}
 	var all []mirror.Partition
 	for _, t := range topics {
@@ -238,12 +238,19 @@ func (s *samples) takeCopies(ctx context.Context, env *site.Env, topics []mirror
 			all = append(all, t.Partition(n))
 		}
 	}
-	if s.topics = kept; len(all) == 0 {
+	s.topics = kept
+	slices.SortStableFunc(all, func(a, b mirror.Partition) int { return cmp.Compare(a.Number, b.Number) })
+	return all
+}
+
+// takeCopies samples the next partitions of some topics.
+func (s *samples) takeCopies(ctx context.Context, env *site.Env, topics []mirror.Topic) {
+	all := s.keepChecked(env, topics)
+	if len(all) == 0 {
 		return
 	}
-	slices.SortStableFunc(all, func(a, b mirror.Partition) int { return cmp.Compare(a.Number, b.Number) })
 	s.next %= len(all)
-	parts := slices.Concat(all[s.next:], all[:s.next])[:min(len(all), partitions)]
+	parts := slices.Concat(all[s.next:], all[:s.next])[:min(len(all), partitionsInTurn)]
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
 	for i, has := range env.Target.Logs.Ranges(ctx, parts) {

@@ -1,0 +1,103 @@
+package schemasync
+
+// A promotion samples its topics twice: at its start, so that a misfit is refused before the wait, and before the last copy of the schemas.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+// CheckRecords fails as Finish would if sampled records of some topics do not fit their schemas. It changes nothing, and leaves a registry
+// that cannot be read to Finish.
+func CheckRecords(ctx context.Context, env *site.Env, topics []mirror.Topic) error {
+	if env.Task.Config[keyEnabled] == "" || !env.Task.Config.Bool(keyEnabled) {
+		return nil
+	}
+	sampled, _ := samplePromoted(ctx, env, topics)
+	if !sampled.hasIDs() {
+		return nil
+	}
+	return misfitRefusal(env, sampled.reviewWithoutCopy(ctx, env))
+}
+
+// reviewWithoutCopy finds nothing if a registry cannot be read.
+func (s *samples) reviewWithoutCopy(ctx context.Context, env *site.Env) omissions {
+	from, err := newSource(env)
+	if err != nil {
+		return nil
+	}
+	defer from.close()
+	here, err := env.Target.Schemas.State(ctx)
+	if err != nil {
+		return nil
+	}
+	c, err := from.read(ctx, here)
+	if err != nil || c.Origin == "" {
+		return nil
+	}
+	s.review(ctx, env.Target.Schemas, c)
+	return c.omitted
+}
+
+func (s *samples) hasIDs() bool {
+	for _, t := range s.topics {
+		if len(t.ids) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func misfitRefusal(env *site.Env, found omissions) error {
+	if len(found[omitMisfit]) == 0 {
+		return nil
+	}
+	misfits := omissions{omitMisfit: found[omitMisfit]}
+	return fmt.Errorf("%s with `millstream mirror alter %s %s=RE`, or use --force", misfits.warnings()[0], env.Task.Connector, keyUnchecked)
+}
+
+// samplePromoted samples a partition with records of each mirrored topic, and then others up to partitionsInTurn. It also returns the
+// topics that may have records, of which it has read none.
+func samplePromoted(ctx context.Context, env *site.Env, topics []mirror.Topic) (s samples, unread []string) {
+	ctx, cancel := context.WithTimeout(ctx, turnTime)
+	defer cancel()
+	parts := s.keepChecked(env, topics)
+	if len(parts) == 0 {
+		return s, nil
+	}
+	ranges, taken := env.Target.Logs.Ranges(ctx, parts), map[string]bool{}
+	var others []int
+	for i, p := range parts {
+		switch has := ranges[i]; {
+		case has.Err == nil && has.Start >= has.End:
+		case taken[p.Topic]:
+			others = append(others, i)
+		default:
+			taken[p.Topic] = ctx.Err() == nil && s.takeCopy(ctx, env, p, has)
+		}
+	}
+	for n, i := range others {
+		if len(taken)+n < partitionsInTurn && ctx.Err() == nil {
+			s.takeCopy(ctx, env, parts[i], ranges[i])
+		}
+	}
+	for name, ok := range taken {
+		if !ok {
+			unread = append(unread, name)
+		}
+	}
+	return s, unread
+}
+
+// addUnchecked follows the review of a promotion's samples.
+func (o omissions) addUnchecked(s samples, unread []string) {
+	for name, t := range s.topics {
+		if t.undecoded || slices.Contains(unread, name) {
+			o.add(omitUnsampledAtCut, name)
+		}
+	}
+}
