@@ -13,6 +13,8 @@ package metasync
 // A promotion cannot store a mark for a first copy that it makes itself. So the first look after it reviews all groups here, and marks
 // those with an offset that no refresh has recorded. If a commit has replaced that offset already, only the other cluster can tell the
 // group from a new one. If that does not respond, the group is marked without copies, and its warning says that nobody can tell.
+// The task then asks again about the marked groups for reviewRetries. A request cannot store that it has reviewed, so it doubts such a
+// commit only for lateShown after the promotion; otherwise each new group would be named for ever.
 
 import (
 	"cmp"
@@ -30,6 +32,9 @@ import (
 
 // reviewTimeout is how long a review waits for the other cluster.
 const reviewTimeout = 3 * time.Second
+
+// reviewRetries is for how long a review is repeated while the other cluster does not respond.
+const reviewRetries = 5 * time.Minute
 
 // reviewKey exists from a topic's promotion until its groups have been reviewed.
 func reviewKey(mark string) string { return prefixLate + mark }
@@ -52,7 +57,8 @@ type lateWatch struct {
 	// late is that of the last group pass. examined has the groups that it has warned of itself. Both may be nil.
 	late     map[string]*lateGroup
 	examined map[string]topicMarks
-	// committed has the time at which each copiesKey was first seen with a commit. It outlasts the look.
+	// committed has the time at which each copiesKey was first seen with a commit, and each reviewKey first went unanswered. It
+	// outlasts the look.
 	committed map[string]time.Time
 
 	issues    issues
@@ -89,10 +95,42 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 	if err := w.memory.set(ctx, w.notes); err != nil || unread != nil {
 		return unread, err
 	}
+	w.keepUnanswered()
 	return nil, w.memory.keepOnly(ctx, prefixLate, func(key string) bool {
 		mark, _, _ := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
 		return !watched[mark] || w.kept[key]
 	})
+}
+
+// keepUnanswered keeps the reviews that are to be repeated.
+func (w *lateWatch) keepUnanswered() {
+	now := w.env.Task.Now()
+	for name := range w.unreviewed {
+		key := reviewKey(w.marks[name])
+		if w.committed[key].IsZero() {
+			w.committed[key] = now
+		}
+		if w.kept[key] = w.unanswered && now.Sub(w.committed[key]) < reviewRetries; !w.kept[key] {
+			delete(w.committed, key)
+		}
+	}
+}
+
+// review is that of one suspect. A repeated one marks no group, because those that have come since the first are new.
+func (w *lateWatch) review(s *suspect, offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
+	isRepeated := !w.committed[reviewKey(w.marks[s.topic.Name])].IsZero()
+	if isRepeated && !s.late {
+		return
+	}
+	isTask := w.memory.store != nil
+	s.review(offsets, recorded, isTask || w.env.Task.Now().Sub(s.topic.Promotion.Time) < lateShown, there)
+	hasOriginal := func(o mirror.GroupOffset) bool {
+		_, has := there.offsets[partition{o.Topic, o.Partition}]
+		return has
+	}
+	if isRepeated && there.name != "" && there.err == nil && len(s.copies) == 0 && !slices.ContainsFunc(offsets, hasOriginal) {
+		s.late = false // a new group after all
+	}
 }
 
 // readGroups looks at the groups whose groupKey is marked, or in a review at all.
@@ -180,7 +218,7 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 			topic: t, late: marks[latePrefix+mark], early: marks[earlyPrefix+mark], copies: parseCopies(w.memory.note(key)),
 		}
 		if s.observe(offsets[t.Name]); w.unreviewed[t.Name] {
-			s.review(offsets[t.Name], marks[mark], there)
+			w.review(&s, offsets[t.Name], marks[mark], there)
 		}
 		if s.late || s.early {
 			marks[mark] = marks[mark] || w.unreviewed[t.Name]

@@ -27,7 +27,7 @@ func (w *world) cutOver(p mirror.Promotion) {
 		_, err := w.finish()
 		w.must(err)
 	}
-	p.Cut = []record.Offset{20}
+	p.Time, p.Cut = w.Now(), []record.Offset{20}
 	w.must(w.Logs.Promote(w.t.Context(), w.topic("a"), p))
 }
 
@@ -161,6 +161,10 @@ func TestReviewWithoutTheSource(t *testing.T) {
 				env := w.request()
 				env.Source = nil
 				w.unwatched(env, doubt)
+				w.Advance(lateShown)
+				w.unwatched(env)
+				w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 20, Early: true})
+				w.unwatched(env, doubt)
 				return
 			}
 			lose(w)
@@ -172,6 +176,47 @@ func TestReviewWithoutTheSource(t *testing.T) {
 			w.refresh()
 			w.healthy()
 		})
+	}
+}
+
+// Goal: an unanswered review is repeated, for a limited time. Method: the other cluster returns in time or too late. It has the group g,
+// and lacks the other one.
+func TestReviewIsRepeated(t *testing.T) {
+	for _, inTime := range []bool{true, false} {
+		t.Run(fmt.Sprint("inTime=", inTime), func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			w.commit("g", "a", 5, "")
+			w.cutOver(mirror.Promotion{})
+			w.commitHere()
+			w.here.set("new", mirror.GroupOffset{Topic: "a", Offset: 20})
+			failure := w.fail(kmsg.OffsetFetch, kerr.UnknownServerError, kfake.Fault{})
+			if w.refresh(); !inTime {
+				w.Advance(reviewRetries)
+			}
+			w.refresh()
+			failure.Remove()
+			if w.refresh(); inTime {
+				w.warns("group g: ", backToFive)
+				w.equal("warnings", len(w.part.Warnings()), "1")
+			} else {
+				w.warns("groups g, new: ", "cannot tell")
+			}
+			w.equal("a review is due", w.part.memory.has(reviewKey(topicMark(w.topic("a").ID))), "false")
+		})
+	}
+}
+
+// Goal: an idle partition does not clear a group whose copy in another is unknown. Method: each kind of promotion; the plain one, after
+// which the other cluster shows all copies, is the control.
+func TestPartitionWithoutACopy(t *testing.T) {
+	for _, p := range []mirror.Promotion{{}, {Forced: true}, {Reverse: true}} {
+		p.Cut = []record.Offset{5, 20}
+		s := suspect{topic: mirror.Topic{Name: "a", Promotion: &p}, copies: copies{0: 5}, own: copies{0: 5, 1: 20}}
+		got, want := []bool{s.isBack(), s.isHarmless(nil), !strings.Contains(s.reset(), "--to-time")}, !p.Forced && !p.Reverse
+		if slices.Contains(got, !want) || !strings.Contains(s.reset(), backToFive) {
+			t.Errorf("%+v: got %v and %q", p, got, s.reset())
+		}
 	}
 }
 

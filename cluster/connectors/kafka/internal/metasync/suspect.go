@@ -42,6 +42,7 @@ type suspect struct {
 	topic       mirror.Topic
 	late, early bool // its marks
 	used        bool // it has committed here
+	unanswered  bool // the other cluster has not shown its offsets to this review
 	copies      copies
 	own         copies // what it has committed here
 }
@@ -58,20 +59,35 @@ func (s *suspect) observe(offsets []mirror.GroupOffset) {
 	}
 }
 
+// isExact reports whether the other cluster's offsets are the last copies. The way back may have brought a commit there, and a forced
+// promotion may have kept another log or older offsets.
+func (s *suspect) isExact() bool {
+	return s.topic.Mirrored() || !s.topic.Promotion.Reverse && !s.topic.Promotion.Forced
+}
+
+// lacksCopies reports whether a commit may have replaced a copy that is unknown.
+func (s *suspect) lacksCopies() bool {
+	for n := range s.own {
+		if _, has := s.copies[n]; !has {
+			return !s.isExact() || s.unanswered
+		}
+	}
+	return false
+}
+
 // review finds what the promotion may have copied. recorded means that a refresh has seen a copy in the topic. there is zero if the
-// other cluster was not asked.
-func (s *suspect) review(offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
-	// The way back may have brought the commit there, and a forced promotion may have kept another log or older offsets.
-	isExact := !s.topic.Promotion.Reverse && !s.topic.Promotion.Forced
+// other cluster was not asked. doubts means that a commit of which it cannot tell is suspect even without an early start.
+func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, there sourceGroup) {
+	s.unanswered = there.err != nil
 	for _, o := range offsets {
 		original, hasOriginal := there.offsets[partition{o.Topic, o.Partition}]
-		if hasOriginal && !o.Copied && isExact {
+		if hasOriginal && !o.Copied && s.isExact() {
 			s.copies[o.Partition] = original.offset
 		}
 		if o.Copied || hasOriginal {
 			s.late, s.early = s.late || !recorded, s.early || o.Early
 		} else if there.err != nil {
-			s.late = s.late || !recorded || o.Early
+			s.late = s.late || !recorded && doubts || o.Early
 		}
 	}
 }
@@ -83,13 +99,13 @@ func (s *suspect) isBack() bool {
 			return false
 		}
 	}
-	return len(s.copies) > 0
+	return len(s.copies) > 0 && !s.lacksCopies()
 }
 
 // isHarmless reports whether the copies in a promoted topic had passed all that was here at the first one. ends has the partitions that
 // were late then, if that is still known; the cut is at least as high.
 func (s *suspect) isHarmless(ends map[partition]record.Offset) bool {
-	if s.topic.Mirrored() || len(s.copies) == 0 {
+	if s.topic.Mirrored() || len(s.copies) == 0 || s.lacksCopies() {
 		return false
 	}
 	limits := copies{}
@@ -152,9 +168,12 @@ func (s *suspect) reset() string {
 	command := func(where, to string) string {
 		return fmt.Sprintf("run `millstream group reset GROUP --topic %s%s %s --execute`", s.topic.Name, where, to)
 	}
+	byTime := command("", "--to-time TIME") + " with a time before they stopped in the other cluster"
 	switch numbers := slices.Sorted(maps.Keys(s.copies)); {
-	case len(numbers) == 0:
-		return command("", "--to-time TIME") + " with a time before they stopped in the other cluster"
+	case len(numbers) == 0 || s.lacksCopies() && len(numbers) > copiesInWarning:
+		return byTime
+	case s.lacksCopies():
+		return byTime + ", then " + (&suspect{topic: s.topic, copies: s.copies}).reset()
 	case len(numbers) == 1:
 		return command(fmt.Sprint(":", numbers[0]), fmt.Sprint("--to-offset ", s.copies[numbers[0]]))
 	case len(numbers) <= copiesInWarning:
