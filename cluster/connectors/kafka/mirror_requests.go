@@ -78,7 +78,7 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) ([]str
 	ctx, cancel := context.WithTimeout(ctx, cutover.ForcedTimeout+cutover.LastLookTime)
 	defer cancel()
 	defer m.connectBriefly(ctx, env)()
-	unwatched, groupsErr := metasync.Unwatched(ctx, env) // first, since a silent cluster takes all the time
+	unwatched, groupsErr := metasync.Unwatched(ctx, env, true) // first, since a silent cluster takes all the time
 	warnings, err := cutover.LastLook(ctx, env)
 	warnings = slices.Concat(warnings, unwatched)
 	redactAll(warnings)
@@ -87,14 +87,15 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) ([]str
 
 // Unwatched implements mirror.Operator.
 func (m *mirrorTask) Unwatched(ctx context.Context, stored connect.Resume) ([]string, error) {
-	if len(m.task.Config) == 0 { // the stored marks say what was selected
+	removed := len(m.task.Config) == 0
+	if removed { // the stored marks say what was selected
 		m.task.Config = connect.Config{"source.topics.regex": ".*", "groups.regex": ".*"}
 	}
 	env, err := m.env(stored)
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := metasync.Unwatched(ctx, env)
+	warnings, err := metasync.Unwatched(ctx, env, removed)
 	redactAll(warnings)
 	return warnings, redacted(err)
 }

@@ -27,9 +27,12 @@ var unorderedGrowth = issue{
 		"For a key that has moved, SQL and sinks here may take an older record for the newest, although `verify` finds all records equal",
 	remedy: "save the table with a SELECT in the other cluster, or get its rows from their producer. After the promotion, run a SELECT of " +
 		"it here; if that warns of a guess, wait a minute, write the saved rows again, and delete the others. An UPDATE from the rows here " +
-		"would make stale ones permanent. Then, or if nobody needs that order, end this warning with `millstream mirror alter NAME " +
-		site.KeyGrowthUnchecked + "=RE`",
+		"would make stale ones permanent" + endGrowthWarning,
 }
+
+// endGrowthWarning does not apply to a removed mirror.
+const endGrowthWarning = ". Then, or if nobody needs that order, end this warning with `millstream mirror alter NAME " +
+	site.KeyGrowthUnchecked + "=RE`"
 
 func grownKey(id record.TopicID) string { return prefixGrown + topicMark(id) }
 

@@ -251,7 +251,7 @@ func TestResetEndsTheWarning(t *testing.T) {
 // unwatched wants one warning for each pattern, in order.
 func (w *world) unwatched(env *site.Env, patterns ...string) {
 	w.t.Helper()
-	warnings, err := Unwatched(w.t.Context(), env)
+	warnings, err := Unwatched(w.t.Context(), env, false)
 	w.must(err)
 	matches := func(warning, pattern string) bool { return regexp.MustCompile("^" + pattern).MatchString(warning) }
 	if !slices.EqualFunc(warnings, patterns, matches) {
@@ -279,7 +279,7 @@ func TestUnwatchedGroups(t *testing.T) {
 	w.equal("writes", w.here.writes-writes, "0")
 
 	w.here.denied = errInjected
-	_, err := Unwatched(t.Context(), env)
+	_, err := Unwatched(t.Context(), env, false)
 	w.equal("the error", err, uncheckedCommits(errInjected).Error())
 	w.refresh()
 	w.warns("whether consumers have skipped records is unknown")

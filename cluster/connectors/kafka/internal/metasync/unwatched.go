@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -11,9 +12,13 @@ import (
 
 // Unwatched returns what the stored marks warn of, for a mirror that does not run or is about to be removed: late groups, also those that
 // have yet to commit, and grown topics. It stores nothing, and env.Source may be nil. With an error, some may be missing.
-func Unwatched(ctx context.Context, env *site.Env) ([]string, error) {
+// removed means that the mirror's settings cannot be altered any more.
+func Unwatched(ctx context.Context, env *site.Env, removed bool) ([]string, error) {
 	w, err := lookOnce(ctx, env, env.Target.Logs.Topics())
 	grown, _ := growthWarnings(ctx, env, w.memory) // only storing can fail
+	for i := 0; removed && i < len(grown); i++ {
+		grown[i] = strings.TrimSuffix(grown[i], newPass(env, w.memory, nil).withMirrorName(endGrowthWarning))
+	}
 	return slices.Concat(limited(w.issues.allLines()), limited(w.undecided.allLines()), grown), err
 }
 
