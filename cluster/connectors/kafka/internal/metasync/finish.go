@@ -61,9 +61,11 @@ func (p *pass) finish(ctx context.Context) error {
 	if err := p.copyTopics(ctx); err != nil || len(p.followed) == 0 {
 		return err
 	}
-	if err := p.rememberGrowths(ctx, map[record.TopicID]int{}); err != nil {
+	asked := map[record.TopicID]int{}
+	if err := p.rememberGrowths(ctx, asked); err != nil {
 		return err
 	}
+	p.nameUnanswered(ctx, asked)
 	p.nameGrowths(slices.Collect(maps.Values(p.followed)))
 	_, err := (&groupPass{pass: p, final: true}).run(ctx)
 	return err

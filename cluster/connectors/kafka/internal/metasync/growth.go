@@ -34,6 +34,12 @@ var unorderedGrowth = issue{
 const endGrowthWarning = ". Then, or if nobody needs that order, end this warning with `millstream mirror alter NAME " +
 	site.KeyGrowthUnchecked + "=RE`"
 
+var unknownGrowth = issue{
+	kind: kindTopic, what: "the other cluster has not said in time whether it has gained partitions. If it has, SQL and sinks here may take " +
+		"an older record of a key for the newest",
+	remedy: "if it has, compare a SELECT of the table in both clusters, and write the rows that differ again here",
+}
+
 func grownKey(id record.TopicID) string { return prefixGrown + topicMark(id) }
 
 // checksGrowth returns whether a topic's growth is to be named. A query keeps the keys of its own topics in place.
@@ -75,6 +81,24 @@ func (p *pass) rememberGrowths(ctx context.Context, asked map[record.TopicID]int
 		}
 	}
 	return p.memory.set(ctx, notes)
+}
+
+// nameUnanswered follows the rememberGrowths of a promotion, after which nobody asks again.
+func (p *pass) nameUnanswered(ctx context.Context, asked map[record.TopicID]int) {
+	checks := p.checksGrowth()
+	var names []string
+	for name, t := range p.followed {
+		if t.Compacted && len(p.there[name].Partitions) > 1 && checks(name) && asked[t.ID] == 0 && !p.memory.has(grownKey(t.ID)) {
+			names = append(names, name)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
+	defer cancel()
+	if len(names) > 0 && site.MayRecordGrowth(ctx, p.env.Source) {
+		for _, name := range names {
+			p.issues.add(unknownGrowth, name)
+		}
+	}
 }
 
 // nameGrowths adds an issue for those of some topics that are remembered as grown, and returns their keys. It needs no other cluster.

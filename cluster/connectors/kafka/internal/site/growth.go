@@ -3,6 +3,9 @@ package site
 import (
 	"context"
 	"encoding/binary"
+	"maps"
+	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,10 +34,16 @@ func Grown(ctx context.Context, source *kgo.Client, topics map[string]Topic) map
 		}
 		requests[leader].Topics = append(requests[leader].Topics, asked)
 	}
+	leaders := slices.Collect(maps.Keys(requests))
+	responses := make([]*kmsg.ListOffsetsResponse, len(leaders))
+	Each(len(leaders), len(leaders), func(i int) {
+		if resp, err := requests[leaders[i]].RequestWith(ctx, source.Broker(int(leaders[i]))); err == nil {
+			responses[i] = resp
+		}
+	})
 	all := map[string]bool{}
-	for leader, req := range requests {
-		resp, err := req.RequestWith(ctx, source.Broker(int(leader)))
-		if err != nil {
+	for _, resp := range responses {
+		if resp == nil {
 			continue
 		}
 		for _, t := range resp.Topics {
@@ -44,6 +53,26 @@ func Grown(ctx context.Context, source *kgo.Client, topics map[string]Topic) map
 		}
 	}
 	return all
+}
+
+// MayRecordGrowth reports whether the first broker to respond may be Millstream's. Apache Kafka has served AlterReplicaLogDirs since 1.0,
+// and Millstream does not.
+func MayRecordGrowth(ctx context.Context, source *kgo.Client) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var may atomic.Bool
+	brokers := source.DiscoveredBrokers()
+	Each(len(brokers), len(brokers), func(i int) {
+		req := kmsg.NewPtrApiVersionsRequest()
+		req.ClientSoftwareName, req.ClientSoftwareVersion = "millstream-mirror", "1"
+		if resp, err := req.RequestWith(ctx, brokers[i]); err == nil && resp.ErrorCode == 0 {
+			may.Store(!slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+				return k.ApiKey == kmsg.AlterReplicaLogDirs.Int16()
+			}))
+			cancel()
+		}
+	})
+	return may.Load()
 }
 
 // hasGrown reads jobreport.GrowthTag. The result is unknown if the broker has yet to learn of the topic, or of some of its partitions.
