@@ -260,6 +260,30 @@ func TestTruncatedStreamKeyWarns(t *testing.T) {
 	})
 }
 
+// Goal: the DEFAULT of a stream's key loses its microseconds only with a warning. Method: two kinds of INSERT. The controls name the
+// key, or have whole milliseconds, or room for microseconds.
+func TestTruncatedDefaultOfStreamKeyWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const warning = "warning: a key is truncated"
+		for i, c := range []struct {
+			value string
+			warns bool
+		}{
+			{"'2024-01-01 00:00:00.000001'", true}, {"'2024-01-01 00:00:00.001'", false},
+		} {
+			name := fmt.Sprint("s", i)
+			w.do("CREATE STREAM " + name + " (a timestamp KEY DEFAULT " + c.value + ", v int) WITH (PARTITIONS = 1)")
+			w.warns("INSERT INTO "+name+" VALUES ('2024-01-01', 1)", warning, false)
+			for _, rows := range []string{" (v) VALUES (1)", " VALUES (DEFAULT, 1) RETURNING a"} {
+				w.warns("INSERT INTO "+name+rows, warning, c.warns)
+			}
+		}
+		w.do(inPostgres + "CREATE STREAM roomy (a timestamp KEY DEFAULT '2024-01-01 00:00:00.000001', v int)")
+		w.warns("INSERT INTO roomy (v) VALUES (1)", warning, false)
+		w.rows(inPostgres+"SELECT a::text FROM roomy", `["2024-01-01 00:00:00.000001"]`)
+	})
+}
+
 // Goal: neither a DEFAULT nor a persistent query truncates a table's key. Method: constant and computed defaults, in each kind of write.
 // The controls have whole milliseconds, or room for microseconds.
 func TestDefaultKeyIsNotTruncated(t *testing.T) {

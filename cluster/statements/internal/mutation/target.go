@@ -86,7 +86,11 @@ func (t *Target) constrain(c *Constraints) error {
 			return err
 		}
 		t.defaults[at] = t.defaultOf(at, compiled)
-		if compiled.Constant {
+		if compiled.Constant && column.Key && !t.Table { // only a row that takes the default may warn of its truncation
+			if _, err := column.Assign(compiled, t.at); err != nil {
+				return err
+			}
+		} else if compiled.Constant {
 			v, err := t.defaults[at]()
 			if err != nil {
 				return err
@@ -106,11 +110,11 @@ func (t *Target) constrain(c *Constraints) error {
 	return nil
 }
 
-// defaultOf returns the function that evaluates a column's DEFAULT. For a table's key it first keeps all microseconds, so that Convert
-// can refuse to drop them.
+// defaultOf returns the function that evaluates a column's DEFAULT. For a key it first keeps all microseconds, so that Convert
+// notices if it drops them.
 func (t *Target) defaultOf(at int, value expr.Compiled) func() (row.Value, error) {
 	column := t.Columns[at]
-	isKey := t.Table && column.Key
+	isKey := column.Key
 	if isKey {
 		column = source.MarkTimes(t.Source, func(_ source.Column, of *row.Type) { of.Micros = true }).Columns[at]
 	}
