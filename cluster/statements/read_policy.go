@@ -184,8 +184,9 @@ func (e *Engine) settledMs(ctx context.Context, sources []sql.Source) (byTopic m
 
 // check returns the warnings about the query's sources.
 func (r readPolicy) check(ctx context.Context, recent *catalog) ([]string, error) {
-	notes := r.engine.sourceWarnings(ctx, r.requester, r.engine.lineage(recent), r.sources)
-	notes = append(notes, r.engine.unloggedColumns(ctx, r.expanded)...)
+	l := r.engine.lineage(recent)
+	notes := r.engine.sourceWarnings(ctx, r.requester, l, r.sources)
+	notes = slices.Concat(notes, r.engine.unloggedColumns(ctx, r.expanded), r.withheldFromViews(ctx, l))
 	return notes, r.reject(notes)
 }
 

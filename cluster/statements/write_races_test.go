@@ -150,9 +150,7 @@ func TestReadersSeeWholeStatements(t *testing.T) {
 			name = "t_" + name
 			w.do(fmt.Sprintf(racedTable, name, 2))
 			commitAfter, began := w.hold(name, 0), time.Now()
-			if name != "t_copied" { // a write waits
-				w.equal(read(name), "[0] []")
-			}
+			w.equal(read(name), "[0] []")
 			w.equal(time.Since(began).Round(time.Second), "0s")
 			w.do("INSERT INTO " + name + sixRows)
 			if name != "t_copied" {

@@ -7,7 +7,7 @@ package statements
 // The snapshot ends at the last stable offsets, which may hide committed rows behind an open transaction, or split one. The append
 // notices that for the keys that it writes. A statement that depends on further rows looks for transactions after its snapshot. If there
 // are any, it starts again carefully: it waits for those that are open, and pins ends that split no statement. Nothing guards
-// the sources that it only reads, so it always reads those carefully.
+// the sources that it only reads, so it always waits for their hidden committed rows, and pins such ends.
 
 import (
 	"cmp"
@@ -59,7 +59,7 @@ type writeRun struct {
 
 	written *writeTarget
 	careful bool
-	settled []string // the topics of other sources whose open transactions it has waited for
+	settled []string // the topics of other sources whose hidden rows it has waited for
 }
 
 func (w *writeRun) execute(ctx context.Context, result *Result) (err error) {
@@ -230,8 +230,8 @@ func (r *writeReader) beforeScan(scanner *scan.Scanner, s sql.Source) error {
 	if s.Topic == w.table.Topic && w.statement.Kind != mutation.Insert || r.HasNullKeys(s) { // see attempt; no statement writes a view
 		return nil
 	}
-	if !slices.Contains(w.settled, s.Topic) {
-		if err := w.engine.writer.Settle(r.ctx, r.topics[s.Topic]); err != nil {
+	if w.engine.hasTransactions() && !slices.Contains(w.settled, s.Topic) {
+		if err := w.engine.writer.AwaitCommitted(r.ctx, r.topics[s.Topic]); err != nil {
 			return err
 		}
 		w.settled = append(w.settled, s.Topic)

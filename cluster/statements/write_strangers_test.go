@@ -3,6 +3,7 @@
 package statements_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ import (
 type watchedPort struct {
 	broker.Port
 	fetches, listings atomic.Int64
+	offsetRequests    atomic.Int64
+	listedState       string // replaces that of each transaction
 	fetchDelay        time.Duration
 	listingErr        error
 	beforeProduce     func(broker.Produce)
@@ -38,9 +41,19 @@ func (p *watchedPort) Fetch(f broker.Fetch, done func(broker.Fetched)) func() {
 func (p *watchedPort) ListTransactions(who broker.Who, deadline time.Time, done func([]broker.DescribedTransaction, error)) {
 	if p.listings.Add(1); p.listingErr != nil {
 		done(nil, p.listingErr)
-	} else {
-		p.Port.ListTransactions(who, deadline, done)
+		return
 	}
+	p.Port.ListTransactions(who, deadline, func(all []broker.DescribedTransaction, err error) {
+		for i := range all {
+			all[i].State = cmp.Or(p.listedState, all[i].State)
+		}
+		done(all, err)
+	})
+}
+
+func (p *watchedPort) ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer)) {
+	p.offsetRequests.Add(1)
+	p.Port.ListOffsets(who, q, deadline, done)
 }
 
 func (p *watchedPort) Produce(request broker.Produce, done func(broker.Produced)) {

@@ -220,7 +220,7 @@ func (w *Writer) Settle(ctx context.Context, topic broker.Topic) error {
 	if err != nil {
 		return err
 	}
-	return w.awaitStable(ctx, topic, ends, lockTimeout, func(record.Partition) (bool, error) { return true, nil })
+	return w.awaitStable(ctx, topic, ends, lockTimeout, func(record.Partition, record.Offset) (bool, error) { return true, nil })
 }
 
 // SettledCut returns ends that split no statement, and follow all that was committed before the call. Errors: ErrConflict, ErrLocked.

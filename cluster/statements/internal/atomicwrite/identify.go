@@ -35,6 +35,7 @@ type listing struct {
 	err   error
 
 	lasting map[record.ProducerID]bool // the producers whose transaction had been open for a moment
+	ongoing map[record.ProducerID]bool // those whose transaction had no outcome yet
 }
 
 func (l *listing) hasEnded() bool {
@@ -99,8 +100,11 @@ func (w *Writer) list(l *listing, ids []record.ProducerID) {
 			w.isWriter.Clear()
 		}
 		listed := map[record.ProducerID]bool{}
-		l.lasting = map[record.ProducerID]bool{}
+		l.lasting, l.ongoing = map[record.ProducerID]bool{}, map[record.ProducerID]bool{}
 		for _, d := range all {
+			if d.State == "Ongoing" {
+				l.ongoing[d.Producer] = true
+			}
 			if isOpen := d.State == "Ongoing" || strings.HasPrefix(d.State, "Prepare"); isOpen && l.began.Sub(time.UnixMilli(d.StartMs)) >= moment {
 				l.lasting[d.Producer] = true
 			}
@@ -182,7 +186,7 @@ func (w *Writer) statementsBefore(ctx context.Context, topic broker.Topic, p rec
 // AwaitStatements waits until no statement's transaction hides the records before some offsets. Those of strangers, and of producers
 // that cannot be identified, may still do so. Error after the timeout: ErrLocked.
 func (w *Writer) AwaitStatements(ctx context.Context, topic broker.Topic, ends Ends, timeout time.Duration) error {
-	return w.awaitStable(ctx, topic, ends, timeout, func(p record.Partition) (bool, error) {
+	return w.awaitStable(ctx, topic, ends, timeout, func(p record.Partition, _ record.Offset) (bool, error) {
 		open, err := w.openBefore(ctx, topic, p, ends[p])
 		if err != nil || len(open) == 0 { // it has just ended
 			return true, err

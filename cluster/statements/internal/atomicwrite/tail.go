@@ -117,23 +117,31 @@ func (w *Writer) readSince(ctx context.Context, topic broker.Topic, next Ends, v
 // awaitStable waits until read_committed consumers can read up to some offsets, in the partitions in which that is worth waiting for.
 // Error after the timeout: ErrLocked.
 func (w *Writer) awaitStable(ctx context.Context, topic broker.Topic, ends Ends, timeout time.Duration,
-	worth func(record.Partition) (bool, error)) error {
-	by, p := time.Now().Add(timeout), 0
-	return backoff.Retry(ctx, stableBackoff, func() (again bool, err error) {
-		for ; p < len(ends); p++ {
-			if ends[p] == 0 {
+	worth func(p record.Partition, stable record.Offset) (bool, error)) error {
+	var pending []broker.OffsetQuery
+	for p, end := range ends {
+		if end > 0 {
+			pending = append(pending, offsetQuery(topic, p, true))
+		}
+	}
+	if len(pending) == 0 {
+		return nil
+	}
+	by := time.Now().Add(timeout)
+	return backoff.Retry(ctx, stableBackoff, func() (again bool, _ error) {
+		stable, err := w.listOffsets(ctx, pending...)
+		if err != nil {
+			return false, err
+		}
+		for i, q := range pending {
+			if stable[i] >= ends[q.Partition] {
 				continue
 			}
-			stable, err := w.listOffsets(ctx, offsetQuery(topic, p, true))
-			if err != nil {
-				return false, err
-			} else if stable[0] >= ends[p] {
-				continue
-			}
-			if waits, err := worth(record.Partition(p)); err != nil {
+			if waits, err := worth(q.Partition, stable[i]); err != nil {
 				return false, err
 			} else if waits {
-				return time.Now().Before(by), locked(topic, record.Partition(p), stable[0])
+				pending = pending[i:]
+				return time.Now().Before(by), locked(topic, q.Partition, stable[i])
 			}
 		}
 		return false, nil

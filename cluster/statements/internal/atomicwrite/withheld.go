@@ -12,6 +12,8 @@ package atomicwrite
 //
 // Example: T is open from offset 5. Offsets 6 to 8 have another record of T, a record of U, and the marker that aborts U. Nothing is
 // withheld until a plain INSERT gets offset 9.
+//
+// A write must not miss a committed record, however briefly it is hidden. So AwaitCommitted takes only step 4, without the moment.
 
 import (
 	"context"
@@ -29,7 +31,7 @@ import (
 const (
 	// moment is how long records may be withheld without a warning.
 	moment = time.Second
-	// backlogBytes is how much one call of Withholds reads. The next goes on from there.
+	// backlogBytes is how much one check reads. The next goes on from there.
 	backlogBytes = 32 << 20
 )
 
@@ -66,6 +68,11 @@ func (l *backlog) add(b record.Batch, isStatement bool) {
 
 func (l *backlog) isDue() bool { return l.dueMs <= time.Now().UnixMilli() }
 
+// mayHaveCommitted is also true if the batches before an offset are not all read.
+func (l *backlog) mayHaveCommitted(end record.Offset) bool {
+	return l.dueMs != math.MaxInt64 || l.read < end
+}
+
 // Withholds reports whether a lasting transaction hides committed records between some last stable offsets and the high watermarks. It
 // waits for no transaction.
 func (w *Writer) Withholds(ctx context.Context, topic broker.Topic, ends, highWatermarks Ends) (bool, error) {
@@ -96,39 +103,106 @@ func (w *Writer) Withholds(ctx context.Context, topic broker.Topic, ends, highWa
 		if !slices.ContainsFunc(producers[i], holdsBack) {
 			continue
 		}
-		t := tail{Writer: w, topic: topic, partition: p, next: ends[p]}
-		if due, err := t.readBacklog(ctx, highWatermarks[p], backlogBytes/len(behind)); due || err != nil {
-			return due, err
+		if l, err := w.readBacklog(ctx, topic, p, ends[p], highWatermarks[p], backlogBytes/len(behind)); err != nil {
+			return false, err
+		} else if l.isDue() {
+			return true, nil
 		}
 	}
 	return false, nil
 }
 
-// readBacklog is step 4.
-func (t *tail) readBacklog(ctx context.Context, end record.Offset, maxBytes int) (due bool, _ error) {
-	name := broker.PartitionName{Topic: t.topic.Name, Partition: t.partition}
-	l := backlog{topic: t.topic.ID, from: t.next, read: t.next, open: map[record.ProducerID]bool{}, dueMs: math.MaxInt64}
-	stored, _ := t.backlogs.Load(name)
-	if known, has := stored.(backlog); has && known.topic == l.topic && known.from == l.from {
-		l, l.open = known, maps.Clone(known.open)
+// WithholdsNow is Withholds at the current ends. It takes step 2 first, and so usually makes no request. It is false for a topic that does
+// not tell its ends promptly, which is no sign of a transaction.
+func (w *Writer) WithholdsNow(ctx context.Context, topic broker.Topic) (bool, error) {
+	if listed := w.recentListing(moment, nil); listed.wait(ctx) == nil && len(listed.lasting) == 0 {
+		return false, nil
+	}
+	var queries []broker.OffsetQuery
+	for _, stable := range []bool{true, false} {
+		for p := range topic.Partitions {
+			queries = append(queries, offsetQuery(topic, p, stable))
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, listingWait)
+	defer cancel()
+	all, err := w.listOffsets(limited, queries...)
+	if err != nil {
+		return false, nil
+	}
+	return w.Withholds(ctx, topic, all[:len(all)/2], all[len(all)/2:])
+}
+
+// AwaitCommitted is Settle, but does not wait for a transaction that is known to hide no committed record. Error: ErrLocked.
+func (w *Writer) AwaitCommitted(ctx context.Context, topic broker.Topic) error {
+	began := time.Now()
+	ends, err := w.ends(ctx, topic, false)
+	if err != nil {
+		return err
+	}
+	return w.awaitStable(ctx, topic, ends, lockTimeout, func(p record.Partition, stable record.Offset) (bool, error) {
+		return !w.hidesNothing(ctx, topic, p, stable, ends[p], began), nil
+	})
+}
+
+// hidesNothing reports whether no record in [stable, end) was committed by some time. It is false in case of doubt.
+//
+// A coordinator acknowledges a commit before it writes the markers. So it must confirm that the transactions without a marker are
+// ongoing. It may mean a producer's next transaction, but then the marker of the earlier one is in the partition by now.
+func (w *Writer) hidesNothing(ctx context.Context, topic broker.Topic, p record.Partition, stable, end record.Offset, by time.Time) bool {
+	l, err := w.readBacklog(ctx, topic, p, stable, end, backlogBytes)
+	if err != nil || l.mayHaveCommitted(end) {
+		return false
+	}
+	listed := w.recentListing(0, nil)
+	if listed.wait(ctx) != nil || listed.began.Before(by) {
+		return false
+	}
+	for id := range l.open {
+		if !listed.ongoing[id] {
+			return false
+		}
+	}
+	later, err := w.listOffsets(ctx, offsetQuery(topic, int(p), false))
+	if err != nil {
+		return false
+	}
+	l, err = w.readBacklog(ctx, topic, p, stable, later[0], backlogBytes)
+	return err == nil && !l.mayHaveCommitted(later[0])
+}
+
+// readBacklog is step 4. The callers for a partition take turns, and each goes on from what the last has read.
+func (w *Writer) readBacklog(ctx context.Context, topic broker.Topic, p record.Partition, from, end record.Offset, maxBytes int,
+) (l backlog, _ error) {
+	fresh := make(chan backlog, 1)
+	fresh <- backlog{from: -1}
+	stored, _ := w.backlogs.LoadOrStore(broker.PartitionName{Topic: topic.Name, Partition: p}, fresh)
+	turn := stored.(chan backlog)
+	select {
+	case l = <-turn:
+		defer func() { turn <- l }()
+	case <-ctx.Done():
+		return l, context.Cause(ctx)
+	}
+	if l.topic != topic.ID || l.from != from {
+		l = backlog{topic: topic.ID, from: from, read: from, open: map[record.ProducerID]bool{}, dueMs: math.MaxInt64}
 	}
 	if l.isDue() {
-		return true, nil
+		return l, nil
 	}
-	t.next = l.read
+	l.open = maps.Clone(l.open) // earlier callers still have it
+	t := tail{Writer: w, topic: topic, partition: p, next: l.read}
 	err := t.readTo(ctx, end, func(b record.Batch) error {
 		if l.isDue() || maxBytes < 0 {
 			return errEnoughRead
 		}
-		isWriter, _ := t.isWriter.Load(b.ProducerID())
+		isWriter, _ := w.isWriter.Load(b.ProducerID())
 		l.add(b, isWriter == true)
 		maxBytes -= len(b)
 		return nil
 	})
-	l.read = t.next
-	t.backlogs.Store(name, l)
-	if l.isDue() || errors.Is(err, errEnoughRead) {
-		return l.isDue(), nil
+	if l.read = t.next; l.isDue() || errors.Is(err, errEnoughRead) {
+		return l, nil
 	}
-	return false, err
+	return l, err
 }

@@ -70,7 +70,7 @@ type Writer struct {
 	sampled sync.Map // by topic; see HasOtherPartitioner
 
 	searched   sync.Map // by topic, a hiddenTopic
-	backlogs   sync.Map // by broker.PartitionName, a backlog
+	backlogs   sync.Map // by broker.PartitionName, a channel that has its backlog while nobody reads it
 	isWriter   sync.Map // by producer id; see identify
 	identified atomic.Int64
 	listing    atomic.Pointer[listing] // the last
