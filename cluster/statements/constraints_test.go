@@ -146,7 +146,9 @@ func TestDoubtfulDateHidesNoFailure(t *testing.T) {
 		write("never")
 		warns("has failed and given NULL")
 
-		produce := func(key []byte, p record.Partition) { w.produce(client.Record{Topic: "t", Key: key, Value: []byte("{}")}.At(p)) }
+		produce := func(key []byte, p record.Partition) {
+			w.produce(client.Record{Topic: "t", Key: key, Value: []byte("{}")}.At(p))
+		}
 		doubt()
 		for _, letter := range []byte(tableKeys) {
 			produce([]byte{letter}, partitioners["custom"]([]byte{letter}, 3))

@@ -221,6 +221,6 @@ func TestSourceCrashes(t *testing.T) {
 	w.source.produce(slices.DeleteFunc(records(regrown, 20), func(r *kgo.Record) bool { return r.Partition != 0 }))
 	w.run("mirror", "resume", "old")
 	for topic := range had {
-		w.staysStopped(topic, bystander, "topic "+topic+" has been truncated", had[topic])
+		w.staysStopped(topic, bystander, "topic "+topic+" is stopped: it has been truncated", had[topic])
 	}
 }
