@@ -116,7 +116,8 @@ func (w *lateWatch) keepUnanswered() {
 	}
 }
 
-// review is that of one suspect. A repeated one marks no group, because those that have come since the first are new.
+// review is that of one suspect. A repeated one marks no group, because those that have come since the first are new. It clears none
+// either: a group that the other cluster lacks by then may have been deleted there.
 func (w *lateWatch) review(s *suspect, offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
 	isRepeated := !w.committed[reviewKey(w.marks[s.topic.Name])].IsZero()
 	if isRepeated && !s.late {
@@ -124,13 +125,6 @@ func (w *lateWatch) review(s *suspect, offsets []mirror.GroupOffset, recorded bo
 	}
 	isTask := w.memory.store != nil
 	s.review(offsets, recorded, isTask || w.env.Task.Now().Sub(s.topic.Promotion.Time) < lateShown, there)
-	hasOriginal := func(o mirror.GroupOffset) bool {
-		_, has := there.offsets[partition{o.Topic, o.Partition}]
-		return has
-	}
-	if isRepeated && there.name != "" && there.err == nil && len(s.copies) == 0 && !slices.ContainsFunc(offsets, hasOriginal) {
-		s.late = false // a new group after all
-	}
 }
 
 // readGroups looks at the groups whose groupKey is marked, or in a review at all.

@@ -198,7 +198,7 @@ func TestReviewIsRepeated(t *testing.T) {
 			failure.Remove()
 			if w.refresh(); inTime {
 				w.warns("group g: ", backToFive)
-				w.equal("warnings", len(w.part.Warnings()), "1")
+				w.warns("group new: ", "cannot tell") // it may have been deleted there meanwhile
 			} else {
 				w.warns("groups g, new: ", "cannot tell")
 			}
@@ -207,15 +207,17 @@ func TestReviewIsRepeated(t *testing.T) {
 	}
 }
 
-// Goal: an idle partition does not clear a group whose copy in another is unknown. Method: each kind of promotion; the plain one, after
-// which the other cluster shows all copies, is the control.
+// Goal: an idle partition does not clear a group whose copy in another is unknown. Method: each kind of promotion. The control has
+// both copies.
 func TestPartitionWithoutACopy(t *testing.T) {
 	for _, p := range []mirror.Promotion{{}, {Forced: true}, {Reverse: true}} {
 		p.Cut = []record.Offset{5, 20}
 		s := suspect{topic: mirror.Topic{Name: "a", Promotion: &p}, copies: copies{0: 5}, own: copies{0: 5, 1: 20}}
-		got, want := []bool{s.isBack(), s.isHarmless(nil), !strings.Contains(s.reset(), "--to-time")}, !p.Forced && !p.Reverse
-		if slices.Contains(got, !want) || !strings.Contains(s.reset(), backToFive) {
-			t.Errorf("%+v: got %v and %q", p, got, s.reset())
+		if s.isBack() || s.isHarmless(nil) || !strings.Contains(s.reset(), "--to-time") || !strings.Contains(s.reset(), backToFive) {
+			t.Errorf("%+v: it is cleared, or its remedy is %q", p, s.reset())
+		}
+		if s.copies[1] = 20; !s.isBack() || !s.isHarmless(nil) {
+			t.Errorf("%+v: it is not cleared with both copies", p)
 		}
 	}
 }

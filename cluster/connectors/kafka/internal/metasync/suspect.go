@@ -42,7 +42,6 @@ type suspect struct {
 	topic       mirror.Topic
 	late, early bool // its marks
 	used        bool // it has committed here
-	unanswered  bool // the other cluster has not shown its offsets to this review
 	copies      copies
 	own         copies // what it has committed here
 }
@@ -65,11 +64,11 @@ func (s *suspect) isExact() bool {
 	return s.topic.Mirrored() || !s.topic.Promotion.Reverse && !s.topic.Promotion.Forced
 }
 
-// lacksCopies reports whether a commit may have replaced a copy that is unknown.
+// lacksCopies reports whether a commit may have replaced a copy that is unknown, such as one that the promotion has made.
 func (s *suspect) lacksCopies() bool {
 	for n := range s.own {
 		if _, has := s.copies[n]; !has {
-			return !s.isExact() || s.unanswered
+			return !s.topic.Mirrored()
 		}
 	}
 	return false
@@ -78,7 +77,6 @@ func (s *suspect) lacksCopies() bool {
 // review finds what the promotion may have copied. recorded means that a refresh has seen a copy in the topic. there is zero if the
 // other cluster was not asked. doubts means that a commit of which it cannot tell is suspect even without an early start.
 func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, there sourceGroup) {
-	s.unanswered = there.err != nil
 	for _, o := range offsets {
 		original, hasOriginal := there.offsets[partition{o.Topic, o.Partition}]
 		if hasOriginal && !o.Copied && s.isExact() {
