@@ -61,7 +61,7 @@ func (s *tableSink) commit(ctx context.Context, r connect.Record) error {
 	if err != nil {
 		return err
 	}
-	next := fmt.Sprintf("next.%s.%d", r.Topic, r.Place.Partition.Number)
+	next := fmt.Sprintf("next.%s.%d", r.Topic, r.Place.Number)
 	if offset, _ := strconv.ParseInt(t.Properties[next], 10, 64); int64(r.Place.Offset) < offset {
 		return nil // an earlier attempt has written it
 	}

@@ -135,8 +135,8 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	// SQL has the key's columns in the row.
-	if e.Key.Tree != nil && !(e.Value.Schema != nil && isKeyInRow(e.Key, e.Value)) && (t.evolves() || t.hasColumn(columns.Key)) {
+	hasKeyColumns := e.Value.Schema != nil && isKeyInRow(e.Key, e.Value) // as in a row of SQL
+	if e.Key.Tree != nil && !hasKeyColumns && (t.evolves() || t.hasColumn(columns.Key)) {
 		row.Key = t.keyText(e, e.Key)
 	}
 	if t.row, err = t.encode(ctx, e, &row, t.row[:0]); err != nil {
@@ -208,7 +208,7 @@ func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, 
 	if err := t.followKey(ctx, &plan.identity); err != nil {
 		return false, err
 	}
-	if plan.deletes && !(plan.puts && t.SameKey(t.former, t.row) && !plan.repeats) {
+	if isReplaced := plan.deletes && plan.puts && !plan.repeats && t.SameKey(t.former, t.row); plan.deletes && !isReplaced {
 		t.Delete(t.former)
 	}
 	if plan.puts {
@@ -223,7 +223,8 @@ func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, 
 func (s *sink) appendExact(dst []byte, converter string, v data.Value, stored []byte) []byte {
 	c := s.task.Config
 	isGuessed := stored != nil && c["transforms"] == "" && cmp.Or(c[converter], "auto") == "auto"
-	if isGuessed && !convert.HasSchemaID(stored) && !(v.Schema != nil && bytes.HasPrefix(stored, []byte(`{"schema"`))) {
+	hasSchema := convert.HasSchemaID(stored) || v.Schema != nil && bytes.HasPrefix(stored, []byte(`{"schema"`))
+	if isGuessed && !hasSchema {
 		return append(dst, stored...)
 	}
 	if v.Tree == nil {

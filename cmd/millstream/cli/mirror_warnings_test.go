@@ -64,13 +64,14 @@ func TestMirrorLateCommit(t *testing.T) {
 				here.does(0, "group reset "+group+" --topic orders:0 --execute --to-end", "")
 			}
 			here.comesTo("mirror status old", "^problem +group flink: it has committed in topic orders.*"+remedy+".*for an hour\n\nmirror ")
-			if how == "--force" {
+			switch how {
+			case "--force":
 				if err := old.Close(); err != nil {
 					t.Fatal(err)
 				}
 				here.does(0, "connect restart old", "")
 				here.comesTo("mirror status old", "(?s)no connection to the source.*group flink: [^\n]*"+remedy+"[^\n]*of that run\n")
-			} else if how == "--reverse" {
+			case "--reverse":
 				here.comesTo("mirror promote old --end-reverse", "(?s)no longer copied back.*group flink: .*"+remedy+".*make that reset there")
 			}
 			here.does(0, strings.Replace(remedy, "GROUP", "flink", 1), `orders\t0\t3\t1`)

@@ -282,7 +282,8 @@ func (e *Encoder) appendValue(dst []byte, n *node, v data.Value) (_ []byte, err 
 	case data.Object:
 		if kind == iceberg.Struct {
 			return e.appendMembers(dst, n, v.Schema, tree)
-		} else if kind == iceberg.Map {
+		}
+		if kind == iceberg.Map {
 			entries := make(data.Map, len(tree))
 			for i, m := range tree {
 				entries[i] = data.Entry{Key: m.Name, Value: m.Value}

@@ -40,7 +40,7 @@ func (g *generator) field(name string, depth int) iceberg.Field {
 
 func (g *generator) fields(depth int) (all []iceberg.Field) {
 	for i := 1 + g.IntN(4); i > 0; i-- {
-		all = append(all, g.field(fmt.Sprint("f", i), depth))
+		all = append(all, g.field([]string{"", "a b", "A.b", "1,é", "_"}[i], depth))
 	}
 	return all
 }

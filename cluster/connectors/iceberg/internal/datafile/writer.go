@@ -58,7 +58,7 @@ type ColumnStats struct {
 
 // Writer writes one file.
 type Writer struct {
-	file   *parquet.Writer
+	file   columnFile
 	out    counter
 	root   part
 	leaves []*part
@@ -70,6 +70,13 @@ type Writer struct {
 	values   int    // that the columns have not got yet
 	inGroup  int    // bytes of rows
 	decimals []byte // the digits that the batch's values refer to
+}
+
+// columnFile is a file that takes values by column. parquet-go's generic writer also prepares for Go values, and panics at some schemas.
+type columnFile interface {
+	ColumnWriters() []*parquet.ColumnWriter
+	Flush() error
+	Close() error
 }
 
 // part is a field, at its place in the schema.

@@ -21,7 +21,7 @@ type catalog struct {
 
 func (c *catalog) Close() error {
 	c.web.Close()
-	return c.stores.close()
+	return c.close()
 }
 
 func (c *catalog) namespaceURL(levels []string) string {

@@ -137,12 +137,12 @@ func (r rejection) Error() string {
 	if r.kind+r.message != "" {
 		text += " (" + strings.Trim(r.kind+": "+r.message, ": ") + ")"
 	}
-	switch {
-	case r.status == http.StatusUnauthorized:
+	switch r.status {
+	case http.StatusUnauthorized:
 		return text + ": give a valid " + keyToken + " or " + keyCredential
-	case r.status == http.StatusForbidden:
+	case http.StatusForbidden:
 		return text + ": allow the connector's user to create, read and change the namespace and its tables"
-	case r.status == http.StatusNotFound:
+	case http.StatusNotFound:
 		return text + ": check " + keyURI + ", which ends before /v1, and " + keyWarehouse
 	}
 	return text + ": see the catalog's log"

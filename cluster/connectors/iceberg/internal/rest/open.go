@@ -31,7 +31,7 @@ func Open(ctx context.Context, t connect.Task) (iceberg.Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.stores.openFolder(t)
+	c.openFolder(t)
 	return c, nil
 }
 
