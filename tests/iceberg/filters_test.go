@@ -129,7 +129,8 @@ func canFilter(reader, table, filter string) bool {
 		// 1.5.5 has an internal error when it truncates a negative decimal. And it looks for a time before 1970 in another day or month than
 		// the specification and the other readers do.
 		isByDate := slices.Contains([]string{"by_day_seen", "by_month_seen", "by_day_sent"}, table)
-		return !(table == "by_truncate_price_50" && strings.Contains(filter, "'-") || isByDate && strings.Contains(filter, "'1969"))
+		isMisread := table == "by_truncate_price_50" && strings.Contains(filter, "'-") || isByDate && strings.Contains(filter, "'1969")
+		return !isMisread
 	}
 	return true
 }

@@ -91,7 +91,7 @@ func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []by
 		}
 		encoded, err := t.encoder.Append(dst, row)
 		t.hasHuge = t.hasHuge || t.encoder.Values > hugeValues
-		if err == nil && !(hinted && e.topic.hasNewName(t.encoder.Untyped)) {
+		if err == nil && (!hinted || !e.topic.hasNewName(t.encoder.Untyped)) {
 			return encoded, nil
 		}
 		if hinted {
