@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -108,9 +109,15 @@ func (s site) awaitCopyOf(other site) {
 // positions lists the ends of topics and the offsets of groups. It leaves out what cannot be read.
 func (s site) positions(topics, groups []string) (lines []string) {
 	for _, topic := range topics {
-		ends, _ := s.Client().Offsets(s.ctx, client.OffsetQuery{Topic: topic, TimestampMs: client.TimestampLatest})
+		var queries []client.OffsetQuery
+		if t := s.port.Table().Topics[topic]; t != nil {
+			for n := range t.Partitions {
+				queries = append(queries, client.OffsetQuery{Topic: topic, Partition: record.Partition(n), TimestampMs: client.TimestampLatest})
+			}
+		}
+		ends, _ := s.Client().Offsets(s.ctx, queries...)
 		for n, end := range ends {
-			lines = append(lines, fmt.Sprint(topic, " ", n, end.Offset))
+			lines = append(lines, fmt.Sprint(topic, " ", n, " ", end.Offset))
 		}
 	}
 	for _, group := range groups {
