@@ -47,6 +47,7 @@ func (m *mirrorTask) Verify(ctx context.Context, stored connect.Resume, topics [
 		return mirror.Verification{}, err
 	}
 	v, err := cutover.Verify(ctx, env, topics)
+	schemasync.Verify(ctx, env, v.Topics)
 	for _, t := range v.Topics {
 		redactAll(t.Details)
 	}

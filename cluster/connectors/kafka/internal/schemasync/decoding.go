@@ -54,16 +54,16 @@ type decoder struct {
 
 // rejects is false if the schema cannot be parsed, which has a warning of its own.
 func (d *decoder) rejects(id schema.ID, p payload) bool {
-	at := slices.IndexFunc(d.content.Versions, func(v schema.Version) bool { return v.ID == id })
-	if at < 0 {
-		return false
-	}
-	if d.find == nil {
-		d.find, d.parsed = referencesOf(d.content), map[schema.ID]schema.Transcoder{}
-	}
-	s := d.content.Versions[at].Schema
 	t, known := d.parsed[id]
 	if !known {
+		at := slices.IndexFunc(d.content.Versions, func(v schema.Version) bool { return v.ID == id })
+		if at < 0 {
+			return false
+		}
+		if d.find == nil {
+			d.find, d.parsed = referencesOf(d.content), map[schema.ID]schema.Transcoder{}
+		}
+		s := d.content.Versions[at].Schema
 		t, _ = parse(d.languages[s.Type], s, d.find).(schema.Transcoder)
 		d.parsed[id] = t
 	}

@@ -14,7 +14,7 @@ import (
 // CheckRecords fails as Finish would if sampled records of some topics do not fit their schemas. It changes nothing, and leaves a registry
 // that cannot be read to Finish.
 func CheckRecords(ctx context.Context, env *site.Env, topics []mirror.Topic) error {
-	if env.Task.Config[keyEnabled] == "" || !env.Task.Config.Bool(keyEnabled) {
+	if !copiesSchemas(env) {
 		return nil
 	}
 	sampled, _ := samplePromoted(ctx, env, topics)
@@ -24,23 +24,33 @@ func CheckRecords(ctx context.Context, env *site.Env, topics []mirror.Topic) err
 	return misfitRefusal(env, sampled.reviewWithoutCopy(ctx, env))
 }
 
+// copiesSchemas is false for a removed mirror, which has no settings.
+func copiesSchemas(env *site.Env) bool {
+	return env.Task.Config[keyEnabled] != "" && env.Task.Config.Bool(keyEnabled)
+}
+
 // reviewWithoutCopy finds nothing if a registry cannot be read.
 func (s *samples) reviewWithoutCopy(ctx context.Context, env *site.Env) omissions {
-	from, err := newSource(env)
-	if err != nil {
-		return nil
-	}
-	defer from.close()
-	here, err := env.Target.Schemas.State(ctx)
-	if err != nil {
-		return nil
-	}
-	c, err := from.read(ctx, here)
+	c, err := readRegistry(ctx, env)
 	if err != nil || c.Origin == "" {
 		return nil
 	}
 	s.review(ctx, env.Target.Schemas, c)
 	return c.omitted
+}
+
+// readRegistry reads the other registry once, and copies nothing.
+func readRegistry(ctx context.Context, env *site.Env) (*content, error) {
+	from, err := newSource(env)
+	if err != nil {
+		return nil, err
+	}
+	defer from.close()
+	here, err := env.Target.Schemas.State(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return from.read(ctx, here)
 }
 
 func (s *samples) hasIDs() bool {

@@ -41,6 +41,14 @@ func registriesOf(c *content) registries {
 	return r
 }
 
+// addOwnIDs is for a mirror that copies no registry. Without the permission, the doubts remain.
+func (r registries) addOwnIDs(ctx context.Context, here mirror.Schemas) {
+	found, _ := here.Compare(ctx, schema.Snapshot{Origin: "none"})
+	for _, v := range found.OnlyHere {
+		r.here[v.ID] = true
+	}
+}
+
 // isRowTime reports whether an ID may be the first bytes of the time, from 2001 to 2109, with which Millstream begins each value of a
 // changelog.
 func isRowTime(topic string, id schema.ID) bool {
@@ -79,10 +87,7 @@ func (r registries) judge(topic string, s sampledID, misfit bool) (_ omission, n
 func (s *samples) review(ctx context.Context, here mirror.Schemas, c *content) {
 	r := registriesOf(c)
 	if !r.copied && s.hasDoubtful() {
-		found, _ := here.Compare(ctx, schema.Snapshot{Origin: "none"}) // without the permission, the doubts remain
-		for _, v := range found.OnlyHere {
-			r.here[v.ID] = true
-		}
+		r.addOwnIDs(ctx, here)
 	}
 	s.decode(ctx, &decoder{languages: here.Languages(), content: c})
 	for name, t := range s.topics {

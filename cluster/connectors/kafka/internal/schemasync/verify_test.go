@@ -1,0 +1,34 @@
+package schemasync
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/mirror"
+)
+
+// Goal: a verification finds the misfit and the unknown ID that no sample reaches, and the remedy works. Method: both are in the middle of
+// a log whose ends are in order. The controls are that log before them, and a topic of text.
+func TestVerifyReadsAllRecords(t *testing.T) {
+	w := newWorld(t)
+	w.host(&hosted{}).add("orders-value", 1, 1, "1")
+	orders := w.Mirror("orders", 1, nil)
+	w.Mirror("text", 1, nil)
+	w.Produce("text", 0, "plain")
+	details := func() string {
+		verified := []mirror.VerifiedTopic{{Name: "orders"}, {Name: "text"}, {Name: "absent"}}
+		Verify(t.Context(), w.env(0, 1), verified)
+		w.is(len(verified[1].Details)+len(verified[2].Details), 0)
+		return strings.Join(verified[0].Details, "\n")
+	}
+	w.produce(orders, 1)
+	w.is(details(), "")
+	w.produceValue(orders, append(framed(1), 'x'))
+	w.produce(orders, 9)
+	for range 2 * tailOffsets {
+		w.produce(orders, 1)
+	}
+	w.is(hasAll(details(), "do not fit", "orders (id 1 in partition 0, from offset 1)", "orders (id 9 in partition 0, from offset 2)"), true)
+	w.config[keyUnchecked] = "orders"
+	w.is(details(), "")
+}
