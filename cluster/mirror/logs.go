@@ -100,6 +100,7 @@ type NewTopic struct {
 	Replicas   int // as in the other cluster; the Target picks the nearest number that it can run
 	Settings   map[string]string
 	Origin     Origin
+	GrownFrom  []int32 // its earlier partition counts in the other cluster, ascending, as far as they are known
 }
 
 // Partition is a partition of the Target.

@@ -51,8 +51,8 @@ func (s site) problems() string {
 }
 
 // Goal: the dry run, the status and the promotion name a table whose keys may have moved, also without the source, and the remedy works.
-// Method: the rows are written again with earlier timestamps after a growth. The controls are a table that was empty when it grew, and a
-// stream.
+// Method: the rows are written again with earlier timestamps after a growth. A stream is named too. The control is a table that was
+// empty when it grew.
 func TestGrownTableIsNamed(t *testing.T) {
 	const (
 		declare = "CREATE TABLE %[1]s (k VARCHAR PRIMARY KEY, v VARCHAR) WITH (KAFKA_TOPIC = '%[1]s', KEY_FORMAT = 'KAFKA', " +
@@ -76,7 +76,10 @@ func TestGrownTableIsNamed(t *testing.T) {
 			config := map[string]string{"connector.class": mirror.Plugin, "bootstrap.servers": there.KafkaAddr()}
 			here.has(fmt.Sprint(here.result(here.mirrors().Plan(here.ctx, operator, "old", config)).Plan.Findings),
 				"{topic t it has gained partitions")
-			clustertest.Await(t, "the status names only t", func() bool { return strings.Contains(here.problems(), lacksGrowth) })
+			clustertest.Await(t, "the status names t and orders, and not idle", func() bool {
+				problems := here.problems()
+				return strings.Contains(problems, lacksGrowth) && strings.Contains(problems, "topic orders: it has gained partitions")
+			})
 			if here.awaitCopyOf(there); lost {
 				here.ok(there.Close())
 			}
@@ -91,5 +94,23 @@ func TestGrownTableIsNamed(t *testing.T) {
 			got := here.rowsOfT()
 			here.equal("the rows are right, and no guess", strings.HasPrefix(got, saved) && !strings.Contains(got, "is a guess"), true)
 		})
+	}
+}
+
+// Goal: the copy of a table that grew before the mirror was added warns of expiring tombstones as its original does. Method: the rows are
+// written before the growth, and only a key that stays in its partition; so only the earlier partition count shows the risk.
+func TestCopyKnowsEarlierCounts(t *testing.T) {
+	const declare = "CREATE TABLE t (k VARCHAR PRIMARY KEY, v VARCHAR) WITH (KAFKA_TOPIC = 't', KEY_FORMAT = 'KAFKA', " +
+		"VALUE_FORMAT = 'JSON'%s);"
+	there, here := sqlSite(t), sqlSite(t)
+	there.ok(there.sql(fmt.Sprintf(declare, ", PARTITIONS = 1")))
+	there.ok(there.sql("INSERT INTO t VALUES ('1', 'old');"))
+	there.addPartitions("t")
+	here.follow(there)
+	here.equal("the earlier counts", fmt.Sprint(here.port.Table().Topics["t"].GrownFrom), "[1]")
+	here.result(here.mirrors().Promote(here.ctx, operator, "old", mirror.Promote{}))
+	here.ok(here.sql(fmt.Sprintf(declare, "")))
+	for _, s := range []site{there, here} {
+		s.has(s.rowsOfT(), `[["1" "old"]]`, "a deleted row returns once compaction has removed its tombstone")
 	}
 }

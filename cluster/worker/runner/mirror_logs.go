@@ -153,6 +153,7 @@ func (l mirrorLogs) createSome(ctx context.Context, topics []mirror.NewTopic, er
 			Name: t.Name, Settings: map[string]*string{}, Origin: placement.Origin{Mirror: l.name, Cluster: t.Origin.Cluster, Topic: t.Origin.Topic},
 			Wanted: placement.Wanted{Partitions: int32(min(max(t.Partitions, 0), math.MaxInt32)), Replicas: int16(min(t.Replicas, math.MaxInt16))},
 		}
+		wanted[i].GrownFrom = t.GrownFrom
 		for key, value := range t.Settings {
 			wanted[i].Settings[key] = &value
 		}

@@ -36,12 +36,9 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 			p.issues.add(i, name)
 		}
 	}
-	isLog := func(name string) bool {
-		return !strings.Contains(settings[name].values[config.KeyCleanupPolicy].value, "compact")
-	}
-	for name, grown := range p.readGrowths(ctx, slices.DeleteFunc(slices.Clone(names), isLog)) {
-		if grown {
-			p.issues.add(unorderedGrowth, name)
+	for name, g := range p.readGrowths(ctx, names, p.checksGrowth()) {
+		if g.HadRecords {
+			p.issues.add(growthIssue(strings.Contains(settings[name].values[config.KeyCleanupPolicy].value, "compact")), name)
 		}
 	}
 	planned := p.measure(ctx, names)

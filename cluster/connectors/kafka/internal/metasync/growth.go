@@ -6,7 +6,8 @@ package metasync
 //	partition 0 has key 2 = "old", and the topic grows
 //	partition 1 gets key 2 = "new" with an earlier timestamp     the original's row is "new", and the copy's is "old"
 //
-// So each compacted topic with such a growth is named. That is stored, because it matters most when the other cluster is lost.
+// Applications and sinks do not wait for the earlier records either. So each topic with such a growth is named. That is stored, because it
+// matters most when the other cluster is lost. A new copy also gets the earlier partition counts, by which its readers warn.
 
 import (
 	"context"
@@ -30,6 +31,20 @@ var unorderedGrowth = issue{
 		"would make stale ones permanent" + endGrowthWarning,
 }
 
+var unorderedStream = issue{
+	kind: kindTopic, what: "it has gained partitions in the other cluster, and a copy lacks the record of which records came before that. " +
+		"Applications, queries and sinks that read across that growth here may get a key's later records before its earlier ones",
+	remedy: "let them read past the growth in the other cluster before they move, or start them here after it" + endGrowthWarning,
+}
+
+// growthIssue is for a topic that has grown.
+func growthIssue(isCompacted bool) issue {
+	if isCompacted {
+		return unorderedGrowth
+	}
+	return unorderedStream
+}
+
 // endGrowthWarning does not apply to a removed mirror.
 const endGrowthWarning = ". Then, or if nobody needs that order, end this warning with `millstream mirror alter NAME " +
 	site.KeyGrowthUnchecked + "=RE`"
@@ -37,7 +52,7 @@ const endGrowthWarning = ". Then, or if nobody needs that order, end this warnin
 var unknownGrowth = issue{
 	kind: kindTopic, what: "the other cluster has not said in time whether it has gained partitions. If it has, SQL and sinks here may take " +
 		"an older record of a key for the newest",
-	remedy: "if it has, compare a SELECT of the table in both clusters, and write the rows that differ again here",
+	remedy: "if it has, compare a SELECT of its table in both clusters, and write the rows that differ again here",
 }
 
 func grownKey(id record.TopicID) string { return prefixGrown + topicMark(id) }
@@ -50,33 +65,47 @@ func (p *pass) checksGrowth() func(topic string) bool {
 	}
 }
 
-// readGrowths is site.Grown for those of some compacted topics that are checked. It follows survey.
-func (p *pass) readGrowths(ctx context.Context, compacted []string) map[string]bool {
-	checks, asked := p.checksGrowth(), map[string]site.Topic{}
-	for _, name := range compacted {
-		if len(p.there[name].Partitions) > 1 && checks(name) {
+// readGrowths is site.Growths for those of some topics that are wanted, and have several partitions. It follows survey.
+func (p *pass) readGrowths(ctx context.Context, names []string, wanted func(topic string) bool) map[string]site.Growth {
+	asked := map[string]site.Topic{}
+	for _, name := range names {
+		if len(p.there[name].Partitions) > 1 && wanted(name) {
 			asked[name] = p.there[name]
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, growthTimeout)
 	defer cancel()
-	return site.Grown(ctx, p.env.Source, asked)
+	return site.Growths(ctx, p.env.Source, asked)
+}
+
+// addEarlierCounts completes topics that are about to be created. If the other cluster does not respond, only the mirror warns.
+func (p *pass) addEarlierCounts(ctx context.Context, missing []mirror.NewTopic) {
+	names := make([]string, len(missing))
+	for i, t := range missing {
+		names[i] = t.Name
+	}
+	growths := p.readGrowths(ctx, names, func(string) bool { return true })
+	for i, t := range missing {
+		if g := growths[t.Name]; g.HadRecords {
+			missing[i].GrownFrom = g.From
+		}
+	}
 }
 
 // rememberGrowths follows copyTopics. It asks about a topic once for each number of partitions, which it notes in asked.
 func (p *pass) rememberGrowths(ctx context.Context, asked map[record.TopicID]int) error {
-	var compacted []string
+	var due []string
 	exists := map[record.TopicID]bool{}
 	for name, t := range p.followed {
-		if exists[t.ID] = true; t.Compacted && asked[t.ID] != len(p.there[name].Partitions) {
-			compacted = append(compacted, name)
+		if exists[t.ID] = true; asked[t.ID] != len(p.there[name].Partitions) {
+			due = append(due, name)
 		}
 	}
 	maps.DeleteFunc(asked, func(id record.TopicID, _ int) bool { return !exists[id] })
 	notes := map[string]string{}
-	for name, grown := range p.readGrowths(ctx, compacted) {
+	for name, g := range p.readGrowths(ctx, due, p.checksGrowth()) {
 		id := p.followed[name].ID
-		if asked[id] = len(p.there[name].Partitions); grown {
+		if asked[id] = len(p.there[name].Partitions); g.HadRecords {
 			notes[grownKey(id)] = "grown"
 		}
 	}
@@ -88,7 +117,7 @@ func (p *pass) nameUnanswered(ctx context.Context, asked map[record.TopicID]int)
 	checks := p.checksGrowth()
 	var names []string
 	for name, t := range p.followed {
-		if t.Compacted && len(p.there[name].Partitions) > 1 && checks(name) && asked[t.ID] == 0 && !p.memory.has(grownKey(t.ID)) {
+		if len(p.there[name].Partitions) > 1 && checks(name) && asked[t.ID] == 0 && !p.memory.has(grownKey(t.ID)) {
 			names = append(names, name)
 		}
 	}
@@ -107,7 +136,7 @@ func (p *pass) nameGrowths(topics []mirror.Topic) (named map[string]bool) {
 	for _, t := range topics {
 		if key := grownKey(t.ID); p.memory.has(key) && checks(t.Name) {
 			named[key] = true
-			p.issues.add(unorderedGrowth, t.Name)
+			p.issues.add(growthIssue(t.Compacted), t.Name)
 		}
 	}
 	return named

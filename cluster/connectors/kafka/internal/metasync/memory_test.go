@@ -16,7 +16,7 @@ type sampleTopics struct{ mirror.Logs }
 
 func (sampleTopics) Topics() []mirror.Topic {
 	return []mirror.Topic{{
-		Name: "a", ID: record.TopicID{1}, Partitions: 2, Origin: mirror.Origin{Mirror: "old", Topic: record.TopicID{2}},
+		Name: "a", ID: record.TopicID{1}, Partitions: 2, Compacted: true, Origin: mirror.Origin{Mirror: "old", Topic: record.TopicID{2}},
 		Promotion: &mirror.Promotion{Cut: []record.Offset{20, 20}},
 	}}
 }

@@ -241,6 +241,7 @@ func (p *pass) copyTopics(ctx context.Context) error {
 		return err
 	}
 	missing, changed := p.shapes(readSettings(ctx, p.env.Source, p.with(create, follow)))
+	p.addEarlierCounts(ctx, missing)
 	var names []string
 	for _, t := range missing {
 		names = append(names, t.Name)

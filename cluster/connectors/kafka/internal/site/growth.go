@@ -13,9 +13,14 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 )
 
-// Grown reports, by name, whether the other cluster has recorded that a topic had records when it got more partitions. Only Millstream
-// records that. A topic is absent if its leader has not responded.
-func Grown(ctx context.Context, source *kgo.Client, topics map[string]Topic) map[string]bool {
+// Growth is what the other cluster has recorded of a topic's added partitions. Only Millstream records that.
+type Growth struct {
+	HadRecords bool    // when it got more
+	From       []int32 // its earlier partition counts, ascending
+}
+
+// Growths returns the Growth of topics by name. A topic is absent if its leader has not responded.
+func Growths(ctx context.Context, source *kgo.Client, topics map[string]Topic) map[string]Growth {
 	requests := map[int32]*kmsg.ListOffsetsRequest{} // the client would drop the tag when it splits a request
 	for name, t := range topics {
 		if len(t.Partitions) == 0 || t.Partitions[0].Leader == NoLeader {
@@ -41,14 +46,14 @@ func Grown(ctx context.Context, source *kgo.Client, topics map[string]Topic) map
 			responses[i] = resp
 		}
 	})
-	all := map[string]bool{}
+	all := map[string]Growth{}
 	for _, resp := range responses {
 		if resp == nil {
 			continue
 		}
 		for _, t := range resp.Topics {
-			if grown, known := hasGrown(t, len(topics[t.Topic].Partitions)); known {
-				all[t.Topic] = grown
+			if g, known := growthOf(t, len(topics[t.Topic].Partitions)); known {
+				all[t.Topic] = g
 			}
 		}
 	}
@@ -75,17 +80,25 @@ func MayRecordGrowth(ctx context.Context, source *kgo.Client) bool {
 	return may.Load()
 }
 
-// hasGrown reads jobreport.GrowthTag. The result is unknown if the broker has yet to learn of the topic, or of some of its partitions.
-func hasGrown(t kmsg.ListOffsetsResponseTopic, partitions int) (grown, known bool) {
+// growthOf reads jobreport.GrowthTag. The result is unknown if the broker has yet to learn of the topic, or of some of its partitions.
+func growthOf(t kmsg.ListOffsetsResponseTopic, partitions int) (g Growth, known bool) {
+	const headBytes, growthBytes = 16, 12
 	for _, p := range t.Partitions {
 		isCurrent := p.ErrorCode == 0
 		p.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == jobreport.GrowthTag && len(value) >= 16 {
-				grown = grown || binary.BigEndian.Uint64(value) > 0
-				isCurrent = int(binary.BigEndian.Uint32(value[12:])) >= partitions
+			if tag != jobreport.GrowthTag || len(value) < headBytes {
+				return
+			}
+			g.HadRecords, g.From = g.HadRecords || binary.BigEndian.Uint64(value) > 0, nil
+			isCurrent = int(binary.BigEndian.Uint32(value[12:])) >= partitions
+			last := 0
+			for rest := value[headBytes:]; len(rest) >= growthBytes; rest = rest[growthBytes:] {
+				if count := int(binary.BigEndian.Uint32(rest[8:])); last < count && count < partitions {
+					g.From, last = append(g.From, int32(count)), count
+				}
 			}
 		})
 		known = known || isCurrent
 	}
-	return grown, known || grown
+	return g, known || g.HadRecords
 }
