@@ -27,10 +27,11 @@ type Group struct {
 	Name       string
 	Share      bool // it is a share group, and its offsets are start offsets
 	HasMembers bool
-	Joined     bool // it has members, or has had some
 	Reserved   bool // it belongs to an application or a sink connector of the Target
-	Offsets    []GroupOffset
-	Err        error
+	// OnlyMembersCommit means that members have committed, and nobody else. It is false if the coordinator has restarted since.
+	OnlyMembersCommit bool
+	Offsets           []GroupOffset
+	Err               error
 }
 
 // GroupOffset is the offset that a group reads next in one partition.

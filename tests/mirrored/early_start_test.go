@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster"
@@ -104,4 +105,29 @@ func TestEarlyStartOnAnotherNode(t *testing.T) {
 		}
 		s.equal("early after the deletion", isEarly(name), false)
 	}
+}
+
+// Goal: members that continue at a late copy get no warning, but they do not vouch for a consumer without membership that has committed
+// before them. Method: both groups appear in the other cluster after the records; the mirror is paused while they move.
+func TestLateGroupWithMembers(t *testing.T) {
+	there, here := sqlSite(t), sqlSite(t)
+	there.ok(there.sql(declareOrders))
+	there.order(1, 2, 3)
+	here.follow(there)
+	orders := client.TopicPartition{Topic: "orders"}
+	for _, group := range []string{"orderly", "shared"} {
+		there.commit(group, orders, 1)
+		clustertest.Await(t, "the copy of "+group, func() bool { return here.offsets(group) == there.offsets(group) })
+	}
+	here.ok(here.Connect().Pause(here.ctx, operator, "old"))
+	here.commit("shared", orders, 2)
+	for _, group := range []string{"orderly", "shared"} {
+		member := here.kafka(kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+		here.ok(member.PollFetches(here.ctx).Err(), member.CommitUncommittedOffsets(here.ctx))
+	}
+	here.ok(here.Connect().Resume(here.ctx, operator, "old"))
+	clustertest.Await(t, "only the shared group is named", func() bool {
+		problems := here.problems()
+		return strings.Contains(problems, "group shared: its offsets were first copied") && !strings.Contains(problems, "orderly")
+	})
 }

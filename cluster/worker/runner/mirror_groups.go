@@ -70,7 +70,7 @@ func (m mirrorGroups) describe(ctx context.Context, g *mirror.Group, summary *gr
 	if summary == nil {
 		return nil
 	}
-	g.Joined = summary.Members > 0 || summary.ProtocolType != ""
+	g.OnlyMembersCommit = summary.OnlyMembersCommit
 	if g.Share, g.HasMembers = summary.Kind == group.KindShare, summary.Members > 0; g.Share {
 		g.Offsets, err = m.startOffsets(ctx, g.Name)
 		return err

@@ -116,6 +116,7 @@ type Coordinator struct {
 	storing uint64                  // token of the generation that is on its way into the log
 	offers  map[string][]byte       // the leader's assignments on that way
 	rows    map[TopicPartition]kept // what is in the log, or on its way there
+	authors authors                 // of those rows
 	appends map[uint64]func(error)
 	token   uint64
 	journal journal
@@ -162,6 +163,7 @@ func NewCoordinator(name string, set Settings, s Stored, now time.Time, id func(
 	}
 	for _, p := range s.Positions {
 		g.rows[p.TopicPartition] = kept{p.TimeMs, p.Fenced, p.copied, p.bytes, p.ExpiresMs}
+		g.authors.unknown = g.authors.unknown || !p.copied
 	}
 	if s.Metadata != nil {
 		g.load(s.Metadata)

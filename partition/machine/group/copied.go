@@ -35,3 +35,15 @@ func (g *Coordinator) checkCopied(positions []Position) error {
 	}
 	return nil
 }
+
+// authors says who has committed a group's offsets, apart from a mirror. A member continues at a copied offset, but a consumer without
+// membership may have started before the copy. The log does not say who has committed, so that is unknown for the rows that are loaded.
+type authors struct{ member, unknown bool }
+
+func (a *authors) note(generation int32, row kept) {
+	if !row.copied {
+		a.member, a.unknown = a.member || generation >= 0, a.unknown || generation < 0
+	}
+}
+
+func (a authors) areMembers() bool { return a.member && !a.unknown }

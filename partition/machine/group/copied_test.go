@@ -44,3 +44,31 @@ func TestRewoundStaysCopied(t *testing.T) {
 		}
 	}
 }
+
+// Goal: the summary vouches for a group's offsets only while members have committed all that are not copied. Method: each history precedes
+// a member's commit.
+func TestOnlyMembersCommit(t *testing.T) {
+	alone := committing(Joined{Generation: NoGeneration}, 1)
+	copying := committing(Joined{Generation: NoGeneration}, 1)
+	copying.Positions[0].LeaderEpoch = CopiedEpoch
+	for name, c := range map[string]struct {
+		before func(*desk)
+		want   bool
+	}{
+		"a copy":                       {func(d *desk) { d.want(fault.None, copying) }, true},
+		"a copy and a restart":         {func(d *desk) { d.want(fault.None, copying); d.start() }, true},
+		"a commit without membership":  {func(d *desk) { d.want(fault.None, copying); d.want(fault.None, alone) }, false},
+		"such a commit and a restart":  {func(d *desk) { d.want(fault.None, alone); d.start() }, false},
+		"such a commit and a deletion": {func(d *desk) { d.want(fault.None, alone); d.want(fault.None, Delete{}) }, true},
+	} {
+		d := newDesk(t)
+		c.before(d)
+		member := d.form(1)[0]
+		if d.g.Summary().OnlyMembersCommit {
+			t.Errorf("%s: joining counts as a commit", name)
+		}
+		if d.want(fault.None, committing(member, 2)); d.g.Summary().OnlyMembersCommit != c.want {
+			t.Errorf("%s: OnlyMembersCommit is %t", name, !c.want)
+		}
+	}
+}

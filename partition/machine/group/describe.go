@@ -94,6 +94,8 @@ type Summary struct {
 	Members      int
 	Bytes        int  // held in memory for members, nearly
 	Kind         Kind `json:",omitzero"`
+	// OnlyMembersCommit means that members have committed, and are known to have committed every offset that no mirror has copied.
+	OnlyMembersCommit bool `json:",omitzero"`
 }
 
 // memberBytes is what a member takes besides what it brings, nearly; a promised id is counted like one.
@@ -104,9 +106,11 @@ func (g *Coordinator) Summary() Summary {
 	if g.managed != nil {
 		sum := g.managed.summary
 		sum.Bytes += memberBytes * len(g.pending)
+		sum.OnlyMembersCommit = g.authors.areMembers()
 		return sum
 	}
-	d := Summary{g.state, g.protocolType, len(g.members), g.bytes + memberBytes*(len(g.members)+len(g.pending)), KindClassic}
+	bytes := g.bytes + memberBytes*(len(g.members)+len(g.pending))
+	d := Summary{g.state, g.protocolType, len(g.members), bytes, KindClassic, g.authors.areMembers()}
 	if !g.exists() {
 		d.State = Dead
 	}

@@ -46,6 +46,7 @@ func (g *Coordinator) keep(in CommitOffsets, atMs int64) {
 			timeMs: atMs, fenced: g.rows[p].fenced, copied: in.Positions[i].LeaderEpoch == CopiedEpoch,
 			bytes: offsetBytes(in.Positions[i].Metadata), expiresMs: in.ExpiresMs,
 		}
+		g.authors.note(in.Generation, g.rows[p])
 	}
 }
 
@@ -286,6 +287,9 @@ func (g *Coordinator) forgotten(gone []TopicPartition, was []kept, all bool, err
 	if err == nil {
 		if all {
 			g.stored, g.generation, g.protocolType, g.managed = false, 0, "", nil
+		}
+		if len(g.rows) == 0 {
+			g.authors = authors{}
 		}
 		return
 	}

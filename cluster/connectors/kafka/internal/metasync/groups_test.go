@@ -93,6 +93,7 @@ func TestMovedGroup(t *testing.T) {
 
 	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 12})
 	w.here.group("g").HasMembers = false
+	w.refresh() // it was late until its members committed
 	w.rests()
 	w.restart()
 	w.rests()
@@ -137,6 +138,7 @@ func TestEarlyStart(t *testing.T) {
 		w.here.set(name, mirror.GroupOffset{Topic: "a", Offset: 20})
 	}
 	w.restart()
+	w.refresh()
 	w.rests()
 	w.warns("group early: ", "auto.offset.reset")
 	warnings, err := w.finish()

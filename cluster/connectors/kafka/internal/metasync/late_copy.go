@@ -5,7 +5,8 @@ package metasync
 //
 //	the log here ends at 20, and the group's first copy is 5     the topic is stored as late
 //	the group reaches 20 there                                   no longer late: an early consumer would only repeat records
-//	it commits here while late, and nobody has joined it         a warning for an hour
+//	members commit here, and nobody else has                     no longer late: they have continued at the copy
+//	anybody else commits here while it is late                   a warning for an hour
 //	it is late at the promotion, and nobody joins it there       the promotion names it, and late_watch.go takes over
 //
 // Those ends are kept only in memory. When they are lost, the present ones take their place, which are at least as high.
@@ -95,7 +96,7 @@ func (g *groupPass) checkLate(ctx context.Context, there sourceGroup, here mirro
 			delete(marks, stored)
 			delete(l.used, mark)
 			delete(l.unknown, stored)
-		case here.Joined || here.Reserved || isOver || isHarmless:
+		case here.OnlyMembersCommit && l.used[mark] || here.Reserved || isOver || isHarmless:
 			delete(marks, stored)
 		case marks[earlyPrefix+mark]: // it has the graver warning
 		case l.used[mark] || g.final && there.simple:
@@ -174,7 +175,7 @@ func (g *groupPass) nameStoredStarts(here mirror.Group) {
 		case !followed:
 		case slices.Contains(marks, earlyPrefix+mark):
 			g.issues.add(withReset(startedEarly, s), here.Name)
-		case slices.Contains(marks, latePrefix+mark) && !here.Joined:
+		case slices.Contains(marks, latePrefix+mark) && (!here.OnlyMembersCommit || !s.used):
 			g.issues.add(withReset(copiedLate, s), here.Name)
 		}
 	}

@@ -24,7 +24,8 @@ func TestLateCopy(t *testing.T) {
 			w.restart()
 			w.commit("g", "a", 20, "")
 		}, false},
-		"a consumer joins": {5, func(w *world) { w.here.group("g").Joined = true }, false},
+		"members commit":            {5, func(w *world) { w.here.group("g").OnlyMembersCommit = true }, false},
+		"a member joins and leaves": {5, (*world).joinAndLeave, true},
 		"the mark is not stored": {5, func(w *world) {
 			w.must(w.part.memory.set(w.t.Context(), map[string]string{groupKey("g"): ""}))
 			w.restart()
@@ -84,4 +85,12 @@ func TestLateCopyWithoutTheSource(t *testing.T) {
 	warnings := Doubts(t.Context(), w.request(), []mirror.Topic{w.topic("a")})
 	w.equal("it warns", len(warnings) == 1 && strings.HasPrefix(warnings[0], "group late: its offsets were first copied"), "true")
 	w.equal("it has the offset", strings.Contains(warnings[0], backToFive), "true")
+}
+
+// joinAndLeave has a member of the group g commit in another topic, before a consumer without membership does.
+func (w *world) joinAndLeave() {
+	g := w.here.group("g")
+	g.HasMembers, g.OnlyMembersCommit = true, true
+	w.refresh()
+	g.HasMembers, g.OnlyMembersCommit = false, false
 }

@@ -6,15 +6,15 @@ package metasync
 //
 //	orders is late for the group, whose copy is 5      "0=5" is stored
 //	orders is promoted at 20                           the mark stays; the copy 20 would end it, since nothing could be skipped
-//	the group commits, and nobody has joined it        a warning for an hour, which names offset 5
+//	a consumer commits without joining the group       a warning for an hour, which names offset 5
 //	it is seen at or below offset 5                    the mark ends
 //	no task runs before that commit                    the status and the removal name the group; see unwatched.go
 //
 // A promotion cannot store a mark for a first copy that it makes itself. So the first look after it reviews all groups here, and marks
 // those with an offset that no refresh has recorded. If a commit has replaced that offset already, only the other cluster can tell the
 // group from a new one. If that does not respond, the group is marked without copies, and its warning says that nobody can tell.
-// The task then asks again about the marked groups for reviewRetries. A request cannot store that it has reviewed, so it doubts such a
-// commit only for lateShown after the promotion; otherwise each new group would be named for ever.
+// The task then asks again about the marked groups for reviewRetries. A request cannot store that it has reviewed, so it doubts such
+// commits until a task has run, or the mirror is removed.
 
 import (
 	"cmp"
@@ -123,8 +123,7 @@ func (w *lateWatch) review(s *suspect, offsets []mirror.GroupOffset, recorded bo
 	if isRepeated && !s.late {
 		return
 	}
-	isTask := w.memory.store != nil
-	s.review(offsets, recorded, isTask || w.env.Task.Now().Sub(s.topic.Promotion.Time) < lateShown, there)
+	s.review(offsets, recorded, there)
 }
 
 // readGroups looks at the groups whose groupKey is marked, or in a review at all.
@@ -182,7 +181,7 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 			mark := w.marks[o.Topic]
 			return w.unreviewed[o.Topic] && !o.Copied && (o.Early || !marks[mark] || marks[latePrefix+mark])
 		}
-		if !g.Joined && !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
+		if !g.OnlyMembersCommit && !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
 			asked = append(asked, sourceGroup{name: g.Name, err: site.ErrOmitted})
 		}
 	}
@@ -267,7 +266,7 @@ func (w *lateWatch) judge(here mirror.Group, key string, s *suspect) {
 	case here.Reserved || beginsAnew && !s.topic.Mirrored() || s.isBack() || isOver && !isReversed:
 		s.late, s.early = false, false
 	case beginsAnew:
-	case !s.early && (here.Joined || s.isHarmless(ends)):
+	case !s.early && (here.OnlyMembersCommit && s.used || s.isHarmless(ends)):
 		s.late = false
 	case s.used && !isOver:
 		warning := s.warning()

@@ -109,7 +109,8 @@ func TestFirstCopyByThePromotion(t *testing.T) {
 		"none does":                     {5, func(*world) {}, true},
 		"at the cut":                    {20, (*world).refresh, false},
 		"at the cut, and faster":        {20, func(*world) {}, false},
-		"a consumer joins":              {5, func(w *world) { w.refresh(); w.here.group("g").Joined = true }, false},
+		"members commit":                {5, func(w *world) { w.refresh(); w.here.group("g").OnlyMembersCommit = true }, false},
+		"a member joins and leaves":     {5, (*world).joinAndLeave, true},
 		"a new group":                   {-1, func(*world) {}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -162,8 +163,6 @@ func TestReviewWithoutTheSource(t *testing.T) {
 				env.Source = nil
 				w.unwatched(env, doubt)
 				w.Advance(lateShown)
-				w.unwatched(env)
-				w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 20, Early: true})
 				w.unwatched(env, doubt)
 				return
 			}

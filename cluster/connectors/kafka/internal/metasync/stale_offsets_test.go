@@ -47,8 +47,8 @@ func TestUnselectedCopies(t *testing.T) {
 
 	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 3})
 	w.refresh()
-	w.warns("group g: it has committed in topic a") // it was copied behind the end, and nobody has joined it
-	w.here.group("g").Joined = true
+	w.warns("group g: it has committed in topic a") // it was copied behind the end, and no member has committed
+	w.here.group("g").OnlyMembersCommit = true
 	w.refresh()
 	w.healthy()
 	w.blocks(env, "<nil>")

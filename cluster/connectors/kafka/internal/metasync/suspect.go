@@ -75,8 +75,8 @@ func (s *suspect) lacksCopies() bool {
 }
 
 // review finds what the promotion may have copied. recorded means that a refresh has seen a copy in the topic. there is zero if the
-// other cluster was not asked. doubts means that a commit of which it cannot tell is suspect even without an early start.
-func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, there sourceGroup) {
+// other cluster was not asked.
+func (s *suspect) review(offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
 	for _, o := range offsets {
 		original, hasOriginal := there.offsets[partition{o.Topic, o.Partition}]
 		if hasOriginal && !o.Copied && s.isExact() {
@@ -85,7 +85,7 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, th
 		if o.Copied || hasOriginal {
 			s.late, s.early = s.late || !recorded, s.early || o.Early
 		} else if there.err != nil {
-			s.late = s.late || !recorded && doubts || o.Early
+			s.late = s.late || !recorded || o.Early
 		}
 	}
 }

@@ -230,6 +230,7 @@ func (c *localCluster) set(group string, o mirror.GroupOffset) {
 	g := c.group(group)
 	g.Offsets = slices.DeleteFunc(g.Offsets, func(was mirror.GroupOffset) bool { return was.Topic == o.Topic && was.Partition == o.Partition })
 	g.Offsets = append(g.Offsets, o)
+	g.OnlyMembersCommit = g.OnlyMembersCommit || g.HasMembers && !o.Copied
 }
 
 func (c *localCluster) List(context.Context) ([]string, error) {
@@ -239,7 +240,7 @@ func (c *localCluster) List(context.Context) ([]string, error) {
 func (c *localCluster) Describe(_ context.Context, names []string) (all []mirror.Group) {
 	for _, name := range names {
 		g := *c.group(name)
-		g.Offsets, g.Err, g.Joined = slices.Clone(g.Offsets), c.denied, g.Joined || g.HasMembers
+		g.Offsets, g.Err = slices.Clone(g.Offsets), c.denied
 		all = append(all, g)
 	}
 	return all
