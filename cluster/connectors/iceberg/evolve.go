@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // encoding is a target's state for turning records into rows.
@@ -67,7 +68,7 @@ const (
 // hint has the types that a captured table has in its database, for records in plain JSON.
 type hint struct {
 	fetched       bool
-	inSnapshot    bool // the last record was
+	snapshot      uint64 // one more than the position of the snapshot that the last record was in, or 0
 	row, envelope *data.Schema
 	asked         map[string]bool // the fields without a column that it was fetched for
 	awaited       []string        // those that it has lacked
@@ -79,9 +80,7 @@ func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
 func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []byte) ([]byte, error) {
 	hinted := row.Plain && e.captured && t.sink.task.Config[keySchema] != "infer" && t.sink.services.CapturedRow != nil
 	if hinted {
-		beginsSnapshot := e.sequence.Snapshot && !e.topic.inSnapshot // as the source demands after a column has got another type
-		e.topic.inSnapshot = e.sequence.Snapshot
-		if err := t.setHint(ctx, e, row, !e.topic.fetched || beginsSnapshot); err != nil {
+		if err := t.setHint(ctx, e, row, e.topic.beginsSnapshot(e.sequence) || !e.topic.fetched); err != nil {
 			return dst, err
 		}
 	}
@@ -113,6 +112,16 @@ func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []by
 		t.schemas = append(t.schemas[max(0, len(t.schemas)-maxKnownSchemas+1):], row.Schema)
 	}
 	return dst, nil
+}
+
+// beginsSnapshot takes each record. The source demands a snapshot after a column has got another type, and that may directly follow
+// an earlier one.
+func (h *hint) beginsSnapshot(s origin.Sequence) bool {
+	was := h.snapshot
+	if h.snapshot = 0; s.Snapshot {
+		h.snapshot = s.At[0] + 1
+	}
+	return s.Snapshot && h.snapshot != was
 }
 
 // hasNewName reports whether a field without a column is met for the first time.
@@ -155,11 +164,18 @@ func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch b
 // have been dropped, so each is reported once.
 func (t *target) mayBeOutdated(schema *data.Schema, e *edit, row *columns.Row) (outdated bool) {
 	h := &e.topic.hint
-	if isEnvelope := e.Op != "" && !t.Ledger.Upsert; schema == nil || isEnvelope {
+	if schema == nil {
 		return false
 	}
-	for _, m := range row.Members {
-		if schema.Index(m.Name) < 0 && !t.hasColumn(columns.NameOf(m.Name)) && !slices.Contains(h.awaited, m.Name) && len(h.awaited) < 100 {
+	members, nameOf := row.Members, columns.NameOf
+	fields, _ := t.Fields()
+	if isEnvelope := e.Op != "" && !t.Ledger.Upsert; isEnvelope {
+		after, _ := fieldNamed(fields, "after")
+		members, _ = e.After.Tree.(data.Object)
+		fields, nameOf = after.Type.Fields, strings.Clone
+	}
+	for _, m := range members {
+		if schema.Index(m.Name) < 0 && columns.Index(fields, nameOf(m.Name)) < 0 && !slices.Contains(h.awaited, m.Name) && len(h.awaited) < 100 {
 			h.awaited, outdated = append(h.awaited, m.Name), true
 		}
 	}

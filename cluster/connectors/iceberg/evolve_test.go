@@ -165,28 +165,41 @@ func TestCostlyRecords(t *testing.T) {
 // Goal: a column that is newer than the node's description of its table still gets its type.
 func TestOutdatedDescription(t *testing.T) {
 	integration.Slow(t)
-	w, id := newWorld(t), schemaOf(data.TypeInt32, "")
-	a, asked := w.start(), 0
-	a.services.CapturedRow = func(context.Context, string) (*data.Schema, error) {
-		if asked++; asked == 1 {
-			return structOf("id", id), nil
+	id := schemaOf(data.TypeInt32, "")
+	for mode, column := range map[string]string{modeUpsert: "day", modeAppend: "after.day"} {
+		w, asked := newWorld(t), 0
+		a := w.start(keyMode, mode)
+		a.services.CapturedRow = func(context.Context, string) (*data.Schema, error) {
+			if asked++; asked == 1 {
+				return structOf("id", id), nil
+			}
+			return structOf("id", id, "day", schemaOf(data.TypeInt32, data.NameDays)), nil
 		}
-		return structOf("id", id, "day", schemaOf(data.TypeInt32, data.NameDays)), nil
+		a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"day":"2026-01-01"}`))
+		if f, _ := fieldNamed(w.tables[orders].Schema().Fields, column); f.Type.String() != "date" {
+			t.Errorf("%s is a %s", column, f.Type)
+		}
 	}
-	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"day":"2026-01-01"}`))
-	w.expectTypes("id int; day date")
 }
 
-// Goal: after real has become double precision, the source's snapshot widens the column, also if its values would fit.
+// Goal: after real has become double precision, the source's snapshot widens the column, also if its values would fit, and if no change
+// has come since the first snapshot.
 func TestSnapshotWidens(t *testing.T) {
-	w, id := newWorld(t), schemaOf(data.TypeInt32, "")
-	w.captured = structOf("id", id, "f", schemaOf(data.TypeFloat32, ""))
-	a := w.start()
-	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"f":0.5}`))
-	w.captured = structOf("id", id, "f", schemaOf(data.TypeFloat64, ""))
-	again := w.change("r", `{"id":1}`, "", `{"id":1,"f":0.1}`)
-	again.Headers = []record.Header{{Key: origin.Header, Value: []byte("db")}, origin.SnapshotHeader(9, 1)}
-	a.deliver(again)
-	w.expectTypes("id int; f double")
-	w.expect("f", "0.1")
+	for _, firstIsSnapshot := range []bool{false, true} {
+		w, id := newWorld(t), schemaOf(data.TypeInt32, "")
+		read := func(at uint64, row string) connect.Record {
+			r := w.change("r", `{"id":1}`, "", row)
+			r.Headers = []record.Header{{Key: origin.Header, Value: []byte("db")}, origin.SnapshotHeader(at, 1)}
+			return r
+		}
+		w.captured = structOf("id", id, "f", schemaOf(data.TypeFloat32, ""))
+		a := w.start()
+		if a.deliver(read(5, `{"id":1,"f":0.5}`)); !firstIsSnapshot {
+			a.deliver(w.change("u", `{"id":1}`, "", `{"id":1,"f":0.25}`))
+		}
+		w.captured = structOf("id", id, "f", schemaOf(data.TypeFloat64, ""))
+		a.deliver(read(9, `{"id":1,"f":0.1}`))
+		w.expectTypes("id int; f double")
+		w.expect("f", "0.1")
+	}
 }

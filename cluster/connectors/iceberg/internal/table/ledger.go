@@ -53,8 +53,13 @@ const maxWarnings = 50
 
 // Warn stores a warning with the next commit, unless its subject has one.
 func (l *Ledger) Warn(subject, text string) {
-	if _, known := l.Warnings[subject]; !known && len(l.Warnings) < maxWarnings {
+	switch _, known := l.Warnings[subject]; {
+	case known:
+	case len(l.Warnings) < maxWarnings:
 		l.Warnings[subject] = text
+	default:
+		l.Warnings["more"] = fmt.Sprintf("has more than the %d warnings that it can store, so it may differ from its source in other ways",
+			maxWarnings)
 	}
 }
 
