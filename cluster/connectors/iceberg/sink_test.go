@@ -105,6 +105,48 @@ func TestResetOffsets(t *testing.T) {
 	a.expectWarning("has records twice")
 	_, id, _ := strings.Cut(a.Warnings()[0], "add ")
 	w.start(keyDismissed, id[:8]).expectWarning("")
+	w.reading = "c"
+	a = w.start(keyDismissed, id[:8])
+	a.deliver(r)
+	a.expectWarning("offsets test --reset --topic orders")
+}
+
+// Goal: a table with a key says that a reset has not emptied it, until a new truncation does. Method: the reset repeats a truncation in
+// one partition, after a restart, and not the later row of another.
+func TestResetOfAnUpsertedTable(t *testing.T) {
+	w := newWorld(t)
+	log := []connect.Record{w.change("c", `{"id":1}`, "", `{"id":1}`), w.change("t", "", "", ""), w.change("c", `{"id":2}`, "", `{"id":2}`)}
+	log[2].Place.Number = 1
+	restart := func(a *attempt) *attempt {
+		must(t, a.Close())
+		return w.start(keyTruncate, "true")
+	}
+	a := w.start(keyTruncate, "true")
+	a.deliver(log...)
+	w.reading = "b"
+	a = restart(a)
+	a.expectWarning("") // the offsets may be unchanged
+	a.deliver(log[0])
+	a.expectWarning("was not emptied")
+	a = restart(a)
+	a.deliver(log[1])
+	a.expectWarning("was not emptied")
+	a.deliver(w.change("t", "", "", ""))
+	restart(a).expectWarning("")
+}
+
+// Goal: a table says that it has the rows of a deleted topic, before any record of the new one, and until it is truncated.
+func TestRecreatedTopic(t *testing.T) {
+	w := newWorld(t)
+	a, row := w.start(), w.change("c", `{"id":1}`, "", `{"id":1}`)
+	row.Place.Number = 2
+	a.deliver(row)
+	must(t, a.Close())
+	w.info.ID, w.reading = "new", "b"
+	a = w.start(keyTruncate, "true")
+	a.expectWarning("rows of a former topic orders")
+	a.deliver(w.change("t", "", "", ""))
+	w.start().expectWarning("")
 }
 
 // Goal: truncations follow sql-sink, and one for a new key needs no setting.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
-	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -59,10 +58,8 @@ var (
 	errDropped = &table.Unusable{Why: "it was dropped or not restored, and a new table would lack the records that the sink has passed"}
 )
 
-// subjectReset is the subject of the warning about repeated records. It is stored.
-const subjectReset = "reset"
-
-func offsetKey(p connect.Partition) string { return p.Topic + "/" + strconv.Itoa(int(p.Number)) }
+// rebuildWords in a stored warning add the commands for that.
+const rebuildWords = "build it again"
 
 // target opens a table, unless it is open.
 func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
@@ -87,11 +84,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 		t.topics, t.decided, t.footprint = m.Topics(), t.Ledger.Version > 0, t.Footprint()
 		t.newestMs, _ = strconv.ParseInt(m.Properties[iceberg.PropertyNewest], 10, 64)
 	}
-	for p, reading := range s.readings {
-		if stored, ok := t.Ledger.Offsets[offsetKey(p)]; ok {
-			t.resume(p, stored, reading)
-		}
-	}
+	t.resume()
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
 		t.rest()
 	}
@@ -125,19 +118,6 @@ func modeName(upsert bool) string {
 	return modeAppend
 }
 
-// resume converts a stored offset to the partition's present reading.
-func (t *target) resume(p connect.Partition, stored table.Offset, reading string) {
-	at := &progress{partition: p, topic: t.sink.topics[p.Topic], next: history.Covered(stored.Reading, record.Offset(stored.Next), reading)}
-	was, _ := history.Split(stored.Reading)
-	if is, _ := history.Split(reading); was == is {
-		t.Ledger.Offsets[offsetKey(p)] = table.Offset{TopicID: at.topic.ID, Reading: reading, Next: int64(at.next)}
-		t.noteReceipt(p) // the last attempt may have ended before it could
-	} else if stored.TopicID == at.topic.ID {
-		at.former = record.Offset(stored.Next)
-	}
-	t.progress[p] = at
-}
-
 func (t *target) noteReceipt(p connect.Partition) {
 	if t.sink.receipts != nil {
 		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence))
@@ -165,8 +145,8 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 	if at.next, at.hasMoved = r.Place.Offset+1, true; !applied {
 		return nil
 	}
-	if r.Place.Offset < at.former && (!t.Ledger.Upsert || t.Ledger.Key.Repeats) {
-		t.Ledger.Warn(subjectReset, "has records twice, because the sink's offsets were set back")
+	if r.Place.Offset < at.former { // also after a truncation, which other partitions may not repeat
+		t.warnOfReset()
 	}
 	if !at.isHeld {
 		t.hold(at, r.Place.Offset)
@@ -231,7 +211,7 @@ func (t *target) commit(ctx context.Context) error {
 func (t *target) commitRows(ctx context.Context) error {
 	for p, at := range t.progress {
 		if at.hasMoved {
-			t.Ledger.Offsets[offsetKey(p)] = table.Offset{TopicID: at.topic.ID, Reading: t.sink.readings[p], Next: int64(at.next)}
+			t.Ledger.Offsets[offsetKey(p)] = t.offsetOf(at)
 		}
 	}
 	t.Properties[iceberg.PropertyTopics] = strings.Join(t.topics, ",")
@@ -332,7 +312,7 @@ func (t *target) warnings() (all []string) {
 		if id, isShown := t.warningID(t.Metadata().UUID + subject); isShown {
 			text = fmt.Sprintf("table %q %s. The warning ends when the table is truncated or built again; to accept it, add %s to %s",
 				t.Name, text, id, keyDismissed)
-			if subject == subjectReset {
+			if strings.Contains(text, rebuildWords) {
 				text += ". " + t.rebuildAdvice()
 			}
 			all = append(all, text)

@@ -32,6 +32,7 @@ type Ledger struct {
 
 	Offsets  map[string]Offset `json:"offsets,omitempty"`  // by TOPIC/PARTITION
 	Warnings map[string]string `json:"warnings,omitempty"` // by subject; a truncation ends them
+	Resets   int               `json:"resets,omitempty"`   // how often the sink has begun another reading
 }
 
 // Key says what identifies a row of an upserted table.
@@ -46,6 +47,7 @@ type Offset struct {
 	TopicID string `json:"topic"`
 	Reading string `json:"reading"`
 	Next    int64  `json:"next"`
+	Former  int64  `json:"former,omitempty"` // the highest Next of earlier readings, until Next reaches it
 }
 
 // maxWarnings bounds the Ledger.

@@ -1,0 +1,77 @@
+package iceberg
+
+// A table has an offset for each partition, which belongs to one reading of it. When a task finds another reading, the table is not
+// emptied, since its topic may no longer have all rows. It warns instead:
+//
+//	the reading is new, because    the table warns
+//	a user has set the offsets     at the first record that it gets again; offsets that are set unchanged accept the table as it is
+//	the topic was created again    at once, if it is upserted: nothing will delete the rows of the former topic
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
+	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+func offsetKey(p connect.Partition) string { return p.Topic + "/" + strconv.Itoa(int(p.Number)) }
+
+func (t *target) offsetOf(at *progress) table.Offset {
+	o := table.Offset{TopicID: at.topic.ID, Reading: t.sink.readings[at.partition], Next: int64(at.next)}
+	if at.former > at.next {
+		o.Former = int64(at.former)
+	}
+	return o
+}
+
+// resume converts the stored offsets to the present readings. The next commit stores them together with their warnings.
+func (t *target) resume() {
+	isReset := false
+	for p, reading := range t.sink.readings {
+		stored, ok := t.Ledger.Offsets[offsetKey(p)]
+		was, _ := history.Split(stored.Reading)
+		is, _ := history.Split(reading)
+		at := &progress{partition: p, topic: t.sink.topics[p.Topic], former: record.Offset(stored.Former)}
+		switch {
+		case !ok || was != is && stored.TopicID != at.topic.ID:
+			continue
+		case was == is:
+			at.next = history.Covered(stored.Reading, record.Offset(stored.Next), reading)
+			t.noteReceipt(p) // the last attempt may have ended before it could
+		default:
+			at.former, isReset = max(at.former, record.Offset(stored.Next)), true
+		}
+		t.progress[p], t.Ledger.Offsets[offsetKey(p)] = at, t.offsetOf(at)
+	}
+	if isReset {
+		t.Ledger.Resets++
+	}
+	t.dropFormerTopics()
+}
+
+// warnOfReset gives each reset a warning of its own, since the user may have accepted an earlier one.
+func (t *target) warnOfReset() {
+	text := "has records twice, because the sink's offsets were set back: " + rebuildWords
+	if t.Ledger.Upsert && !t.Ledger.Key.Repeats {
+		text = "was not emptied when the sink's offsets were set back, so it keeps rows whose changes the sink has missed, and may go back to " +
+			"earlier ones: " + rebuildWords
+	}
+	t.Ledger.Warn("reset "+strconv.Itoa(t.Ledger.Resets), text)
+}
+
+// dropFormerTopics forgets the offsets of topics that have been replaced by others of the same names.
+func (t *target) dropFormerTopics() {
+	for key, stored := range t.Ledger.Offsets {
+		name, _, _ := strings.Cut(key, "/")
+		if now := t.sink.topics[name]; now != nil && now.ID != stored.TopicID {
+			if delete(t.Ledger.Offsets, key); t.Ledger.Upsert && !t.IsEmpty() {
+				t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again: "+
+					"if they should go, %s", name, rebuildWords))
+			}
+		}
+	}
+}
