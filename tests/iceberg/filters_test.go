@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/tests/lakereaders"
 	"github.com/millstream-io/millstream/tests/servers"
 )
@@ -120,6 +122,33 @@ func insertFiltered(id int) string {
 	return "INSERT INTO filtered VALUES (" + strings.Join(values, ", ") + ");"
 }
 
+var misreadBefore1970 = []string{"by_day_seen", "by_day_sent", "by_month_seen"}
+
+// checkEarlyTimes expects a warning for exactly the tables that DuckDB misreads, and that its remedy works.
+func checkEarlyTimes(w *world, d *database, tables map[string][]filteredColumn) {
+	w.awaitTask("does not warn of the times before 1970", func(task report.TaskState) bool {
+		return slices.EqualFunc(task.Warnings, misreadBefore1970, func(warning, table string) bool { return strings.Contains(warning, table) })
+	})
+	duck, warning := lakereaders.DuckDB(w.t, w.catalog), w.task().Warnings[0]
+	compare := func() (err error) {
+		for _, table := range misreadBefore1970 {
+			c := tables[table][0]
+			for _, condition := range []string{" = ", " >= "} {
+				want := d.rows("filtered", c.name+condition+c.literal("", c.values[1]))
+				err = errors.Join(err, w.compare(duck, table, c.name+condition+c.literal(duck.Name, c.values[1]), want, ownColumns...))
+			}
+		}
+		return err
+	}
+	if compare() == nil {
+		w.t.Error("DuckDB finds times before 1970 now, so the warning should name the releases that do not")
+	}
+	_, err := duck.SQL(regexp.MustCompile(`SET [^;]+`).FindString(warning))
+	if err = errors.Join(err, compare()); err != nil {
+		w.t.Error(err)
+	}
+}
+
 // canFilter leaves out the filters that a reader itself gets wrong.
 func canFilter(reader, table, filter string) bool {
 	switch reader {
@@ -128,7 +157,7 @@ func canFilter(reader, table, filter string) bool {
 	case "DuckDB":
 		// 1.5.5 has an internal error when it truncates a negative decimal. And it looks for a time before 1970 in another day or month than
 		// the specification and the other readers do.
-		isByDate := slices.Contains([]string{"by_day_seen", "by_month_seen", "by_day_sent"}, table)
+		isByDate := slices.Contains(misreadBefore1970, table)
 		isMisread := table == "by_truncate_price_50" && strings.Contains(filter, "'-") || isByDate && strings.Contains(filter, "'1969")
 		return !isMisread
 	}
@@ -190,6 +219,7 @@ func checkFilters(w *world) {
 	if err := w.compareFilters(w.readers, tables, d.filteredRows()); err != nil {
 		w.t.Error(err)
 	}
+	checkEarlyTimes(w, d, tables)
 }
 
 // checkSwappedFilesAreFound is the negative control: two files that have swapped names have all rows, and wrong bounds.

@@ -203,3 +203,16 @@ func TestSnapshotWidens(t *testing.T) {
 		w.expect("f", "0.1")
 	}
 }
+
+// Goal: a table warns of the partitions that DuckDB 1.5 misreads, and of no others. tests/iceberg shows which those are.
+func TestTimesBefore1970(t *testing.T) {
+	schema := structOf("at", schemaOf(data.TypeInt64, data.NameMicroTimestamp), "on", schemaOf(data.TypeInt32, data.NameDays))
+	for term, warning := range map[string]string{"day(at)": "day(at)", "year(on),month(at)": "month(at)", "hour(at),day(on)": ""} {
+		w := newWorld(t)
+		a := w.start(keyPartitionBy, term)
+		a.deliver(w.typed(schema, int64(0), int32(0)), w.typed(schema, nil, nil))
+		a.expectWarning("")
+		a.deliver(w.typed(schema, int64(-1), int32(-1)))
+		a.expectWarning(warning)
+	}
+}
