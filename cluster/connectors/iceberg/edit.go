@@ -24,7 +24,8 @@ type edit struct {
 	topic         *topic
 	exact         change.Exact
 	sequence      origin.Sequence
-	captured      bool // by a connector of this project
+	captured      bool             // by a connector of this project
+	later         []connect.Record // in the same Write
 }
 
 // rawSchema is the row of a value without fields.
@@ -38,7 +39,7 @@ func waiting(format string, args ...any) error {
 
 // apply buffers what the first record does to the table, and reports whether it does anything.
 func (t *target) apply(ctx context.Context, from *topic, records []connect.Record) (applied bool, err error) {
-	e := edit{Record: &records[0], topic: from}
+	e := edit{Record: &records[0], topic: from, later: records[1:]}
 	if _, mayBeChange := e.Value.Field("op"); mayBeChange { // Of would search a plain row four times
 		e.Change, _ = change.Of(e.Value)
 	}
@@ -240,8 +241,10 @@ func (t *target) hasColumn(name string) bool {
 
 func (t *target) noteLosses() {
 	for _, l := range t.encoder.Losses {
-		fields, _ := t.Fields()
-		t.Ledger.Warn(fields[l.Column].Name+" "+l.What, fmt.Sprintf("differs from its source in the column %.100q, where the sink has %s",
-			fields[l.Column].Name, l.What))
+		if l.What == columns.LostEmpty {
+			t.warnOfEmpty(l.Column)
+			continue
+		}
+		t.Ledger.Warn(l.Column+" "+l.What, fmt.Sprintf("differs from its source in the column %.100q, where the sink has %s", l.Column, l.What))
 	}
 }

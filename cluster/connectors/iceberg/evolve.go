@@ -27,6 +27,7 @@ type encoding struct {
 	version int              // of the columns in this task attempt
 	schemas []*data.Schema   // recent ones that the columns hold
 	inexact map[string]bool  // the columns for which a rewrite has failed
+	untyped map[string]bool  // those for which learnTypes has
 	hasHuge bool             // a buffered row may have many values
 
 	rewrites, keyChanges allowance
@@ -78,6 +79,19 @@ func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
 
 // encode appends the encoding of a row, after it has created the table or evolved its columns for that.
 func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []byte) ([]byte, error) {
+	for {
+		encoded, err := t.encodeAlone(ctx, e, row, dst)
+		if err != nil || len(t.encoder.Losses) == 0 {
+			return encoded, err
+		}
+		if learned, err := t.learnTypes(ctx, e, row); err != nil || !learned {
+			return encoded, err
+		}
+	}
+}
+
+// encodeAlone is encode without a look at later records.
+func (t *target) encodeAlone(ctx context.Context, e *edit, row *columns.Row, dst []byte) ([]byte, error) {
 	hinted := row.Plain && e.captured && t.sink.task.Config[keySchema] != "infer" && t.sink.services.CapturedRow != nil
 	if hinted {
 		if err := t.setHint(ctx, e, row, e.topic.beginsSnapshot(e.sequence) || !e.topic.fetched); err != nil {

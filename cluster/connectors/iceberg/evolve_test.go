@@ -216,3 +216,23 @@ func TestTimesBefore1970(t *testing.T) {
 		a.expectWarning(warning)
 	}
 }
+
+// Goal: an empty array or object keeps its value if a record of its batch reveals its type, and otherwise the table warns.
+func TestEmptyValues(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.record(0, "", `{"n":1,"tags":[],"in":{"list":[]},"box":{},"none":null}`), w.record(0, "", `{"n":2,"tags":[]}`),
+		w.record(0, "", `{"n":3,"tags":[7],"in":{"list":["a"]},"box":{"x":1}}`))
+	w.expect("n tags in box", "1 () (()) (null)", "2 () null null", "3 (7) ((a)) (1)")
+	a.expectWarning("")
+
+	for value, column := range map[string]string{`{"a":[]}`: "a", `{"a":{"b":null}}`: "a", `{"in":[{"n":1,"a":{}}]}`: "in"} {
+		w = newWorld(t)
+		a = w.start()
+		a.deliver(w.record(0, "", value), w.record(0, "", `{"a":"of another type"}`))
+		a.expectWarning(`empty arrays or objects, such as in the column "` + column + `"`)
+	}
+	w = newWorld(t)
+	const key = `{"id":{"n":1,"a":[]}}`
+	expectError(t, w.start().write(w.change("c", key, "", key)), connect.ErrUnfit, "might replace each other")
+}

@@ -232,10 +232,9 @@ func (t *target) encodeKeyed(ctx context.Context, e *edit, row *columns.Row, id 
 	if dst, err = t.encode(ctx, e, row, dst); err != nil || id.repeats {
 		return dst, err
 	}
-	fields, _ := t.Fields()
 	for _, l := range t.encoder.Losses {
-		if name := fields[l.Column].Name; slices.ContainsFunc(id.fields, func(m data.Member) bool { return columns.NameOf(m.Name) == name }) {
-			return dst, unfit("the sink would have %s in the column %.100q of the key, so different rows might replace each other", l.What, name)
+		if slices.ContainsFunc(id.fields, func(m data.Member) bool { return columns.NameOf(m.Name) == l.Column }) {
+			return dst, unfit("the sink would have %s in the column %.100q of the key, so different rows might replace each other", l.What, l.Column)
 		}
 	}
 	return dst, nil

@@ -30,11 +30,14 @@ type Row struct {
 
 // Loss is a value that its column does not hold exactly.
 type Loss struct {
-	Column int    // its position in the table
+	Column string // which the table may lack after LostEmpty
 	What   string // what has happened to it
 }
 
-// The kinds of Loss.
+// LostEmpty is the kind of Loss of an array or an object that has no value to give it a type.
+const LostEmpty = "written null in place of an empty array or object"
+
+// The other kinds of Loss.
 const (
 	lostSpecial = "written null in place of NaN, an infinity or a zero date"
 	lostDigits  = "rounded a number to 18 decimal places"
@@ -172,7 +175,11 @@ func (e *Encoder) match(n *node, o data.Object, s *data.Schema) error {
 		case revealsType(o[i].Value), n == &e.root && e.plain && memberSchema(s, i, o[i].Name) != nil:
 			return typed.In(o[i].Name, errNoColumn)
 		case n == &e.root:
-			e.Untyped = append(e.Untyped, o[i].Name)
+			if e.Untyped = append(e.Untyped, o[i].Name); o[i].Value != nil && len(e.Losses) == 0 { // a record may have many names
+				e.Losses = append(e.Losses, Loss{name, LostEmpty})
+			}
+		case o[i].Value != nil:
+			e.lose(LostEmpty)
 		}
 	}
 	return nil
@@ -241,7 +248,7 @@ func (e *Encoder) appendNoted(dst []byte, n *node, v data.Value, note string) ([
 }
 
 func (e *Encoder) lose(what string) {
-	if l := (Loss{e.column, what}); !slices.Contains(e.Losses, l) {
+	if l := (Loss{e.root.parts[e.column].field.Name, what}); !slices.Contains(e.Losses, l) {
 		e.Losses = append(e.Losses, l)
 	}
 }
