@@ -318,6 +318,9 @@ func (t *target) warnings() (all []string) {
 			all = append(all, text)
 		}
 	}
+	for _, text := range t.LostRefs() {
+		all = append(all, fmt.Sprintf("table %q %s", t.Name, text))
+	}
 	if err := t.Trouble(); err != nil {
 		all = append(all, fmt.Sprintf("table %q has all its rows, but its maintenance fails: %v", t.Name, err))
 	}

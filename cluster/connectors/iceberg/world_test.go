@@ -47,8 +47,9 @@ type world struct {
 }
 
 const (
-	root       = "mem://lake/"
-	partitions = 3
+	root        = "mem://lake/"
+	partitions  = 3
+	loggedFiles = 3 // the length of a metadata log
 )
 
 var orders = iceberg.Name{Namespace: "test", Table: "orders"}
@@ -87,15 +88,19 @@ func (w *world) Create(_ context.Context, name iceberg.Name, d iceberg.Draft) (*
 
 // keep passes the metadata through its file, as a catalog does.
 func (w *world) keep(name iceberg.Name, m *iceberg.Metadata) *iceberg.Table {
+	m = new(*m)
+	if was := w.tables[name]; was != nil {
+		m.MetadataLog = append(slices.Clone(was.MetadataLog), iceberg.MetadataEntry{File: was.MetadataFile})
+	}
+	for ; len(m.MetadataLog) > loggedFiles; m.MetadataLog = m.MetadataLog[1:] {
+		must(w.t, w.store.Delete(w.t.Context(), strings.TrimPrefix(m.MetadataLog[0].File, root)))
+	}
 	text, err := json.Marshal(m)
 	must(w.t, err)
 	t := &iceberg.Table{Name: name, MetadataFile: m.Location + "/metadata/" + uuid.NewString() + ".metadata.json"}
 	t.Metadata, err = iceberg.ParseMetadata(text)
 	must(w.t, err)
 	must(w.t, objectstore.PutBytes(w.t.Context(), w.store, strings.TrimPrefix(t.MetadataFile, root), text))
-	if was := w.tables[name]; was != nil {
-		must(w.t, w.store.Delete(w.t.Context(), strings.TrimPrefix(was.MetadataFile, root)))
-	}
 	w.tables[name] = t
 	return t
 }
@@ -322,6 +327,9 @@ func (w *world) strays() (keys []string) {
 	used := map[string]bool{}
 	for _, t := range w.tables {
 		used[t.MetadataFile] = true
+		for _, earlier := range t.MetadataLog {
+			used[earlier.File] = true
+		}
 		for _, s := range t.Snapshots {
 			w.entries(s, used)
 		}

@@ -33,8 +33,8 @@ type Catalog interface {
 	// Error: ErrConflict if the table exists.
 	Create(ctx context.Context, name Name, d Draft) (*Table, error)
 	// Commit applies a change if the table still has the UUID, the current snapshot, the current schema and the last column ID of
-	// base. After ErrConflict or ErrNoTable, the change was not and will never be applied. After any other error it may have been, or
-	// may still be.
+	// base. An expiry also needs the Refs of base to be unmoved, but cannot exclude new ones. After ErrConflict or ErrNoTable, the
+	// change was not and will never be applied. After any other error it may have been, or may still be.
 	Commit(ctx context.Context, base *Table, c Change) (*Table, error)
 	// Locate returns the store and the key of a URL in a table's metadata. The store lasts until Close. It does not block.
 	Locate(url string) (store objectstore.Store, key string, err error)

@@ -189,3 +189,14 @@ func TestConfiguration(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Goal: only an expiry depends on the table's tags and other branches.
+func TestExpiryRequiresRefs(t *testing.T) {
+	base := &iceberg.Table{Metadata: iceberg.NewMetadata(draft, "u", "l", 1)}
+	base.Refs["audit"] = iceberg.Ref{SnapshotID: 7, Type: "tag"}
+	for want, change := range map[bool]iceberg.Change{true: {Expired: []int64{3}}, false: {Snapshot: &iceberg.Snapshot{ID: 9}}} {
+		if text, _ := json.Marshal(commitRequest(base, change)); strings.Contains(string(text), `"ref":"audit","snapshot-id":7`) != want {
+			t.Errorf("%s", text)
+		}
+	}
+}

@@ -29,15 +29,20 @@ func commitRequest(base *iceberg.Table, c iceberg.Change) object {
 	if base.CurrentSnapshotID != 0 {
 		current = &base.CurrentSnapshotID
 	}
+	requirements := []object{
+		{"type": "assert-table-uuid", "uuid": base.UUID},
+		{"type": "assert-ref-snapshot-id", "ref": iceberg.MainBranch, "snapshot-id": current},
+		{"type": "assert-current-schema-id", "current-schema-id": base.CurrentSchemaID},
+		{"type": "assert-last-assigned-field-id", "last-assigned-field-id": base.LastColumnID},
+	}
+	for _, name := range slices.Sorted(maps.Keys(base.Refs)) {
+		if len(c.Expired) > 0 && name != iceberg.MainBranch { // it could be moved to a snapshot that expires
+			requirements = append(requirements, object{"type": "assert-ref-snapshot-id", "ref": name, "snapshot-id": base.Refs[name].SnapshotID})
+		}
+	}
 	return object{
-		"identifier": object{"namespace": strings.Split(base.Name.Namespace, "."), "name": base.Name.Table},
-		"requirements": []object{
-			{"type": "assert-table-uuid", "uuid": base.UUID},
-			{"type": "assert-ref-snapshot-id", "ref": iceberg.MainBranch, "snapshot-id": current},
-			{"type": "assert-current-schema-id", "current-schema-id": base.CurrentSchemaID},
-			{"type": "assert-last-assigned-field-id", "last-assigned-field-id": base.LastColumnID},
-		},
-		"updates": updates(base.Metadata, c),
+		"identifier":   object{"namespace": strings.Split(base.Name.Namespace, "."), "name": base.Name.Table},
+		"requirements": requirements, "updates": updates(base.Metadata, c),
 	}
 }
 

@@ -3,7 +3,8 @@ package table
 // Deleting needs proof. Both kinds of deletion first read every manifest list and manifest of every snapshot that the catalog has, and
 // delete nothing if one cannot be read.
 //
-//   - Expiry deletes files that an expired snapshot has named and no other does, once the catalog has confirmed the expiry.
+//   - Expiry deletes files that an expired snapshot has named and no other does, once the catalog has confirmed the expiry, and
+//     its history shows that no tag or branch has come before it; see late_refs.go.
 //   - The search for orphans finds what a crash has left. A file of a commit under way is not referenced either, so it spares all
 //     that are less than a day older than the table's metadata file. Both times are from the store's clock.
 
@@ -102,6 +103,9 @@ func (t *Table) expire(ctx context.Context) error {
 		return nil
 	}
 	if err = t.follow(ctx, now, err); err == nil {
+		err = t.spareLateRefs(ctx, before)
+	}
+	if err == nil {
 		err = t.removeFilesOf(ctx, slices.DeleteFunc(slices.Clone(before.Snapshots), func(s iceberg.Snapshot) bool {
 			_, kept := t.base.Snapshot(s.ID)
 			return kept || !slices.Contains(due, s.ID)
@@ -115,7 +119,7 @@ func (t *Table) expire(ctx context.Context) error {
 
 // removeFilesOf deletes what only these expired snapshots have named.
 func (t *Table) removeFilesOf(ctx context.Context, expired []iceberg.Snapshot) error {
-	kept, err := t.referencesOf(ctx, t.base.Snapshots)
+	kept, err := t.referencesOf(ctx, keptSnapshots(t.base.Metadata))
 	if err != nil {
 		return err
 	}
@@ -187,7 +191,7 @@ func (t *Table) findOrphans(ctx context.Context) (orphans []string, err error) {
 	if err := t.follow(ctx, now, err); err != nil {
 		return nil, err
 	}
-	kept, err := t.referencesOf(ctx, now.Snapshots)
+	kept, err := t.referencesOf(ctx, keptSnapshots(now.Metadata))
 	newest, listed := modified[now.MetadataFile]
 	if err != nil || !listed { // such a listing is incomplete
 		return nil, err
