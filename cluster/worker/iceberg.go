@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -91,6 +92,15 @@ func (w *Worker) sweepIndexes() {
 		}
 		if found || slices.ContainsFunc(w.catalog().sorted(), isSink) {
 			away, found = w.sweepIndexesOnce(away)
+		}
+	}
+}
+
+// sweepRemovedTables runs until Close.
+func (w *Worker) sweepRemovedTables() {
+	for backoff.Sleep(w.ctx, lake.SweepInterval) == nil {
+		if err := w.ports.Lake.Sweep(w.ctx); err != nil { // it warns of each folder, and the store has a health check of its own
+			w.ports.Logger.Debug("removed Iceberg tables not checked", "err", err)
 		}
 	}
 }

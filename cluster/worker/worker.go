@@ -164,6 +164,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 	}
 	w.follower.Go(func() { w.follow(next) })
 	w.follower.Go(w.sweepIndexes)
+	w.follower.Go(w.sweepRemovedTables)
 	return w, nil
 }
 

@@ -305,7 +305,7 @@ func TestInterruptedRemoval(t *testing.T) {
 	}
 	w.fails(failure(c.Create(ctx, orders, draft())), "is not finished")
 	e, _ = l.Find(ctx, orders)
-	if r, err := l.Remove(ctx, e); err != nil || r.Files != 2 || !slices.Equal(w.store.Keys(), kept) {
+	if r, err := l.Remove(ctx, e); err != nil || r.Files != 2 || !slices.Equal(w.files(), kept) {
 		t.Errorf("%+v, %v, with the objects %v", r, err, w.store.Keys())
 	}
 	w.must(c.Create(ctx, orders, draft()))
@@ -399,7 +399,7 @@ func TestRemovalAfterLateWrites(t *testing.T) {
 	l.shared = lateStore{store, sync.OnceValue(func() error {
 		return objectstore.PutBytes(ctx, store, "iceberg/c1/lake/"+table.UUID+"/data/late", []byte("x"))
 	})}
-	if r, err := l.Remove(ctx, Entries(&w.table, "")[0]); err != nil || r.Files != 3 || len(w.store.Keys()) > 0 {
+	if r, err := l.Remove(ctx, Entries(&w.table, "")[0]); err != nil || r.Files != 3 || len(w.files()) > 0 {
 		t.Errorf("%+v, %v, with the objects %v", r, err, w.store.Keys())
 	}
 }

@@ -3,6 +3,8 @@ package lake
 // A removal has three steps, so that a repetition finds what an interrupted one has left:
 //
 //	mark the pointer as Removing, which ends reads and commits → delete files until a listing of its location is empty → drop the pointer
+//
+// A task on a node that is cut off may still add a file, and never learn of the removal. See late_files.go.
 
 import (
 	"cmp"
@@ -56,7 +58,7 @@ func (l *Lake) Remove(ctx context.Context, e Entry) (r Removed, _ error) {
 	}
 	if unreachable != nil {
 		r.Left = e.Location
-	} else if err := emptyFolder(ctx, store, folder, &r); err != nil {
+	} else if err := cmp.Or(l.noteRemoval(ctx, store, e), emptyFolder(ctx, store, folder, &r)); err != nil {
 		return r, fault.New(fault.StorageError, "table %s is gone, but not all its files are: %v", e.Name, err).
 			WithHint("repeat `millstream iceberg rm`")
 	}
