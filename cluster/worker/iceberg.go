@@ -29,6 +29,9 @@ import (
 // indexSweepTime is the longest time between two searches for unused indexes.
 const indexSweepTime = 10 * time.Second
 
+// maxLargeResponses is how many large responses of external catalogs a node reads at a time.
+const maxLargeResponses = 2
+
 // servicesFor returns connect.Task.Services, without an index.
 func (w *Worker) servicesFor(s *setup) any {
 	if s.plugin.Name != iceberg.SinkName {
@@ -36,7 +39,7 @@ func (w *Worker) servicesFor(s *setup) any {
 	}
 	return &iceberg.Services{
 		Catalog:   func() (iceberg.Catalog, error) { return w.ports.Lake.Catalog(s.name, s.owner) },
-		Encrypted: w.ports.Lake.Encrypted(),
+		Encrypted: w.ports.Lake.Encrypted(), LargeResponses: w.catalogTurns,
 		CapturedRow: func(ctx context.Context, topic string) (*data.Schema, error) {
 			return w.capturedRow(ctx, s.owner, topic)
 		},

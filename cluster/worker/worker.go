@@ -117,6 +117,8 @@ type Worker struct {
 	trials      chan struct{}
 	mirrorTurns map[string]chan struct{} // by the kind of request
 	missed      missedCounts
+	// catalogTurns is iceberg.Services.LargeResponses.
+	catalogTurns chan struct{}
 	// descriptions holds one map, by connector. Whoever has taken it may contact the databases.
 	descriptions chan map[string]description
 	captures     captureCache
@@ -141,7 +143,7 @@ func Start(c Config, p Ports) (*Worker, error) {
 	if err := w.checkFolders(); err != nil {
 		return nil, err
 	}
-	w.mirrorTurns = newMirrorTurns()
+	w.mirrorTurns, w.catalogTurns = newMirrorTurns(), make(chan struct{}, maxLargeResponses)
 	w.descriptions = make(chan map[string]description, 1)
 	w.descriptions <- nil
 	w.compareTurn, w.compareDisk = capturestate.NewTurn(), tempfile.Disk{Dir: filepath.Join(p.DataDir, "comparisons"), Free: p.DiskFree}

@@ -46,6 +46,7 @@ type sink struct {
 	routes             map[string][]*target // by topic, unless a field routes
 
 	buffered, most int64
+	held           int64 // what the node was last told, without a response
 	commits        int64
 }
 
@@ -82,7 +83,9 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 		TargetBytes: int64(c.Int(keyTargetBytes)), Retention: c.Duration(keyRetention), RemoveOrphans: !rest.Configured(c),
 		Now: s.task.Now, Logger: s.task.Logger,
 	}
-	if s.env.Catalog, err = openCatalog(ctx, s.task); err != nil {
+	ofCatalog := s.task
+	ofCatalog.Hold = s.holdResponse
+	if s.env.Catalog, err = openCatalog(ctx, ofCatalog); err != nil {
 		return err
 	}
 	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
@@ -221,9 +224,18 @@ func (s *sink) hold(working int64) {
 	for _, t := range s.targets {
 		working += t.footprint
 	}
-	if allowed := s.task.Hold(s.buffered + working); !s.task.Has(keyBuffer) {
+	s.held = s.buffered + working
+	if allowed := s.task.Hold(s.held); !s.task.Has(keyBuffer) {
 		s.most = min(s.most, max(allowed-working, minBufferBytes))
 	}
+}
+
+// holdResponse is the Hold of an external catalog, which shares the task's account.
+func (s *sink) holdResponse(bytes int64) (most int64) {
+	if s.task.Hold == nil {
+		return bytes
+	}
+	return s.task.Hold(s.held+bytes) - s.held
 }
 
 // relieve writes the largest buffer.

@@ -23,6 +23,9 @@ const (
 
 // Client makes the requests of one task. It may be used concurrently.
 type Client struct {
+	// Grow, unless it is nil, is told the size of a response's body after each MiB of it. It may block. Its error ends the request.
+	Grow func(ctx context.Context, bytes int64) error
+
 	client  http.Client
 	header  http.Header
 	timeout time.Duration
@@ -95,7 +98,7 @@ func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header
 		return Response{}, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	got, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	got, err := c.read(ctx, io.LimitReader(response.Body, maxResponseBytes+1))
 	if err != nil {
 		return Response{}, fmt.Errorf("read the response: %w", err)
 	}
@@ -103,6 +106,21 @@ func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header
 		return Response{}, fmt.Errorf("the response has more than %d MiB: ask for less at a time", maxResponseBytes>>20)
 	}
 	return Response{Status: response.StatusCode, Header: response.Header, Body: got}, nil
+}
+
+func (c *Client) read(ctx context.Context, body io.Reader) ([]byte, error) {
+	if c.Grow == nil {
+		return io.ReadAll(body)
+	}
+	var got bytes.Buffer
+	for {
+		if n, err := got.ReadFrom(io.LimitReader(body, 1<<20)); err != nil || n < 1<<20 {
+			return got.Bytes(), err
+		}
+		if err := c.Grow(ctx, int64(got.Len())); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // Close closes the idle connections. It does nothing for a nil Client.

@@ -46,6 +46,7 @@ type Table struct {
 	Name Name
 	*Metadata
 	MetadataFile string // its URL
+	Bytes        int64  // of the metadata as an external catalog has sent it, or 0
 	Version      uint64 // for the catalog's own use
 }
 
@@ -74,6 +75,8 @@ type Services struct {
 	Catalog func() (Catalog, error)
 	// Encrypted means that the node encrypts its objects. The files of tables are never encrypted.
 	Encrypted bool
+	// LargeResponses is a semaphore of the node. A task has an element in it while it reads a large response of an external catalog.
+	LargeResponses chan struct{}
 	// OpenIndex opens the task's database on this node, after emptying it if wipe is set. The database outlasts the task attempt, and
 	// the caller closes it. It is nil in Check and in a preview.
 	OpenIndex func(wipe bool) (state.StateDB, error)

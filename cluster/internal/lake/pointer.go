@@ -31,6 +31,9 @@ const (
 	// One namespace gets a quarter of both, since its connector may create a table for every record.
 	maxNamespaceTables = maxTables / 4
 	maxNamespaceBytes  = maxPointerBytes / 4
+	// A user's connectors together get half, unless that is a super user.
+	maxUserTables = maxTables / 2
+	maxUserBytes  = maxPointerBytes / 2
 
 	maxNameBytes = 255
 	// catchUpTime is how long a read waits for the newest metadata.
@@ -167,7 +170,7 @@ func checkName(table string) error {
 	return nil
 }
 
-// checkRoom rejects a new table, or further topics of a table, for which its namespace or the cluster has no room.
+// checkRoom rejects a new table, or further topics of a table, for which its namespace, its owner or the cluster has no room.
 func checkRoom(t *placement.Table, e Entry) error {
 	all, c := t.Definitions[meta.TableKind], e.change()
 	was, exists := find(t, e.Name)
@@ -177,9 +180,13 @@ func checkRoom(t *placement.Table, e Entry) error {
 		return nil
 	}
 	prefix, siblings, namespaceBytes, totalBytes := e.Name.Namespace+"/", 0, c.Bytes(), c.Bytes()
+	isLimited, owned, ownedBytes := e.Owner.Name != "" && !e.Owner.Super, 0, c.Bytes()
 	for _, d := range all {
 		if d.Name == c.Name {
 			continue
+		}
+		if isLimited && d.Owner.Name == e.Owner.Name {
+			owned, ownedBytes = owned+1, ownedBytes+d.Bytes()
 		}
 		if totalBytes += d.Bytes(); strings.HasPrefix(d.Name, prefix) {
 			siblings, namespaceBytes = siblings+1, namespaceBytes+d.Bytes()
@@ -189,6 +196,11 @@ func checkRoom(t *placement.Table, e Entry) error {
 	case !exists && siblings >= maxNamespaceTables:
 		return fault.New(fault.PolicyViolation, "connector %s has %d tables, and may have %d", e.Name.Namespace, siblings, maxNamespaceTables).
 			WithHint("remove some with `millstream iceberg rm`, or write the others with another connector")
+	case !exists && owned >= maxUserTables:
+		return fault.New(fault.PolicyViolation, "user %s has %d tables in the built-in catalog, and may have %d", e.Owner.Name, owned,
+			maxUserTables).WithHint("remove some with `millstream iceberg rm`, or set iceberg.catalog.uri")
+	case ownedBytes > maxUserBytes:
+		return noRoom("the share of user "+e.Owner.Name, e)
 	case !exists && len(all) >= maxTables:
 		return fault.New(fault.PolicyViolation, "the built-in catalog has %d tables, and may have %d", len(all), maxTables).
 			WithHint("remove some with `millstream iceberg rm`, or set iceberg.catalog.uri")

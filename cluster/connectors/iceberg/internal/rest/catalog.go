@@ -1,8 +1,8 @@
 package rest
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -38,23 +38,33 @@ func (c *catalog) tableURL(name iceberg.Name) string {
 
 // tableResponse is the response to loading, creating and committing.
 type tableResponse struct {
-	File     string          `json:"metadata-location"`
-	Metadata json.RawMessage `json:"metadata"`
+	File     string         `json:"metadata-location"`
+	Metadata parsedMetadata `json:"metadata"`
+}
+
+// parsedMetadata is parsed with its response, while the memory for that is charged.
+type parsedMetadata struct {
+	metadata *iceberg.Metadata
+	bytes    int
+	err      error
+}
+
+// UnmarshalJSON keeps its error, which is about the table and not about the response.
+func (p *parsedMetadata) UnmarshalJSON(text []byte) error {
+	p.metadata, p.err = iceberg.ParseMetadata(text)
+	p.bytes = len(text)
+	return nil
 }
 
 // table returns the table of a response, or else the request's error.
 func (r *tableResponse) table(verb string, name iceberg.Name, err error) (*iceberg.Table, error) {
-	if err == nil && len(r.Metadata) == 0 {
+	if err == nil && r.Metadata.bytes == 0 {
 		err = errNoCatalog
 	}
-	var m *iceberg.Metadata
-	if err == nil {
-		m, err = iceberg.ParseMetadata(r.Metadata)
-	}
-	if err != nil {
+	if err = cmp.Or(err, r.Metadata.err); err != nil {
 		return nil, fmt.Errorf("%s table %s: %w", verb, name, err)
 	}
-	return &iceberg.Table{Name: name, Metadata: m, MetadataFile: r.File}, nil
+	return &iceberg.Table{Name: name, Metadata: r.Metadata.metadata, MetadataFile: r.File, Bytes: int64(r.Metadata.bytes)}, nil
 }
 
 func (c *catalog) Load(ctx context.Context, name iceberg.Name) (*iceberg.Table, error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -28,6 +29,34 @@ type client struct {
 	tokens  *tokenEndpoint // nil without OAuth
 	token   string         // may be empty
 	renewAt time.Time
+
+	turns   chan struct{} // iceberg.Services.LargeResponses; nil in tests
+	hasTurn bool
+}
+
+// responseCopies is how many times its size a response takes while it is read and parsed.
+const responseCopies = 4
+
+// grow charges a large response to the task, once the node has a turn for it.
+func (c *client) grow(ctx context.Context, bytes int64) error {
+	if !c.hasTurn && c.turns != nil {
+		select {
+		case c.turns <- struct{}{}:
+			c.hasTurn = true
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	c.task.Hold(responseCopies * bytes)
+	return nil
+}
+
+// release undoes grow.
+func (c *client) release() {
+	if c.task.Hold(0); c.hasTurn {
+		<-c.turns
+		c.hasTurn = false
+	}
 }
 
 func newClient(t connect.Task, catalogURL string) (*client, error) {
@@ -43,7 +72,14 @@ func newClient(t connect.Task, catalogURL string) (*client, error) {
 	if problems != nil {
 		return nil, problems[0]
 	}
-	return &client{task: t, web: w, timeout: requestTimeout, tokens: newTokenEndpoint(t, catalogURL), token: trimmed(t.Config, keyToken)}, nil
+	c := &client{task: t, web: w, timeout: requestTimeout, tokens: newTokenEndpoint(t, catalogURL), token: trimmed(t.Config, keyToken)}
+	if services, ok := t.Services.(*iceberg.Services); ok {
+		c.turns = services.LargeResponses
+	}
+	if w.Grow = c.grow; t.Hold == nil {
+		c.task.Hold = func(bytes int64) int64 { return bytes }
+	}
+	return c, nil
 }
 
 // get decodes the response into a value. It asks again if the catalog has rejected a token that can be renewed.
@@ -74,6 +110,7 @@ func (c *client) send(ctx context.Context, method, address string, body []byte, 
 	if c.token != "" {
 		header.Set("Authorization", "Bearer "+c.token)
 	}
+	defer c.release()
 	response, err := c.web.Do(limited, method, address, header, body)
 	switch {
 	case err != nil && ctx.Err() != nil:

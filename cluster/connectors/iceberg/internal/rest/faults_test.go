@@ -200,3 +200,32 @@ func TestExpiryRequiresRefs(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a large response is charged, and waits for a turn of the node, which a small one does not need. Method: the only turn is taken.
+func TestLargeResponses(t *testing.T) {
+	small, large := iceberg.NewMetadata(draft, "u", "l", 1), iceberg.NewMetadata(draft, "u", "l", 1)
+	large.Properties["padding"] = strings.Repeat("x", 3<<20)
+	task := newTask(t, connect.Config{keyURI: serve(t, map[string]http.HandlerFunc{
+		"GET /v1/config":                    respond(200, "{}"),
+		"GET /v1/namespaces/n/tables/small": respondWith(small), "GET /v1/namespaces/n/tables/large": respondWith(large),
+	})})
+	var held, most int64
+	turns := make(chan struct{}, 1)
+	task.Services = &iceberg.Services{LargeResponses: turns}
+	task.Hold = func(bytes int64) int64 { held, most = bytes, max(most, bytes); return bytes }
+	c := open(t, task)
+	load := func(table string) (*iceberg.Table, error) {
+		return c.Load(t.Context(), iceberg.Name{Namespace: "n", Table: table})
+	}
+	if got, err := load("large"); err != nil || got.Bytes < 3<<20 || most != responseCopies*3<<20 || held != 0 || len(turns) != 0 {
+		t.Fatalf("%d bytes were held, %d still are, with %d turns: %v", most, held, len(turns), err)
+	}
+	turns <- struct{}{}
+	if _, err := load("small"); err != nil {
+		t.Error(err)
+	}
+	c.timeout = 200 * time.Millisecond
+	if _, err := load("large"); err == nil || len(turns) != 1 {
+		t.Errorf("without a turn: %v", err)
+	}
+}

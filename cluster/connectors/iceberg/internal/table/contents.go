@@ -188,7 +188,7 @@ func (t *Table) Footprint() (bytes int64) {
 		bytes += perFile + 8*int64(len(f.deleted.words)) + perTarget*int64(len(f.targets))
 	}
 	if t.base != nil {
-		bytes += perSnapshot * int64(len(t.base.Snapshots))
+		bytes += max(perSnapshot*int64(len(t.base.Snapshots)), 2*t.base.Bytes)
 	}
 	return bytes
 }
