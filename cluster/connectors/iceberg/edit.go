@@ -61,9 +61,9 @@ func (t *target) apply(ctx context.Context, from *topic, records []connect.Recor
 	switch gone := e.Value.Tree == nil || e.Op == change.OpDelete || e.Op == change.OpTruncate; {
 	case !t.Ledger.Upsert:
 		applied, err = t.append(ctx, &e)
-	case gone && t.IsEmpty(): // and a deletion would have to guess the key
-	case e.Op == change.OpTruncate:
+	case e.Op == change.OpTruncate && (!t.IsEmpty() || len(t.Ledger.Warnings) > 0 && t.sink.task.Config.Bool(keyTruncate)):
 		applied, err = t.truncate(&e)
+	case gone && t.IsEmpty(): // and a deletion would have to guess the key
 	default:
 		applied, err = t.upsert(ctx, &e, gone)
 	}
