@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 
+	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/topology/sql"
 )
 
@@ -11,6 +12,9 @@ type Output struct {
 	Table  bool
 	Reader *sql.RecordReader
 	Err    error // why this node has no Reader
+	// Covers reports whether the columns hold all fields of a value that Reader has read. It is set only for the topic that a table or
+	// a stream has made for itself, which other producers may write too.
+	Covers func(value []byte) bool
 }
 
 // outputs is computed once per catalog.
@@ -38,21 +42,23 @@ func (e *Engine) currentOutputs() *outputs {
 	all := e.outputs.Load()
 	if all == nil || all.of != c {
 		all = &outputs{of: c, byTopic: map[string]*Output{}, owned: map[string]*Output{}}
-		add := func(to map[string]*Output, s sql.Source) {
+		add := func(to map[string]*Output, s sql.Source, isDeclared bool) {
 			r := &Output{Table: s.Table}
-			r.Reader, r.Err = sql.NewRecordReader(s, e.formats)
+			if r.Reader, r.Err = sql.NewRecordReader(s, e.formats); isDeclared {
+				r.Covers = mutation.FieldCheck(s, e.formats)
+			}
 			to[s.Topic] = r
 		}
 		for _, s := range c.sources {
 			if s.Derived && !s.plainView() || s.OwnsTopic && hasFineKey(s.Source) { // the fields of such keys do not identify rows
-				add(all.byTopic, s.Source)
+				add(all.byTopic, s.Source, !s.Derived)
 			} else if s.OwnsTopic && !s.plainView() {
-				add(all.owned, s.Source)
+				add(all.owned, s.Source, true)
 			}
 		}
 		for _, q := range c.live(anyQuery) {
 			if all.byTopic[q.Sink.Topic] == nil {
-				add(all.byTopic, q.Sink)
+				add(all.byTopic, q.Sink, false)
 			}
 		}
 		e.outputs.Store(all)

@@ -86,7 +86,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	attempt.Task.Legacy = d.Rules < currentRules
 	attempt.Task.Snapshots = d.Snapshots
 	attempt.Errors.Skips = d.Skips
-	attempt.Rows = w.rowsFor(s)
+	attempt.Rows = w.rowsFor(s, attempt.Task)
 	attempt.Memory = w.ports.Memory
 	attempt.Upgraded = w.ports.Upgraded
 	attempt.Epoch = l.Epoch

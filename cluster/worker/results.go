@@ -8,10 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -24,8 +26,9 @@ func (w *Worker) result(topic string) *statements.Output {
 	return w.ports.Result(topic)
 }
 
-// rowsFor is runner.Attempt.Rows. Converters that the user has set take precedence over the types of SQL's results.
-func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
+// rowsFor is runner.Attempt.Rows for a task, whose Services learn what its readers leave out. Converters that the user has set take
+// precedence over the types of SQL's results.
+func (w *Worker) rowsFor(s *setup, t connect.Task) func(topic string) runner.RowReader {
 	describe := func(topic string) (*statements.Output, error) { return w.result(topic), nil }
 	if s.readsDeclarations() {
 		describe = func(topic string) (*statements.Output, error) { return w.declaration(s.owner, topic) }
@@ -39,11 +42,18 @@ func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
 		read runner.RowReader
 	}
 	byTopic := map[string]known{}
+	if services, ok := t.Services.(*iceberg.Services); ok && !s.readsDeclarations() { // which asks for only the declared fields
+		services.LeavesOut = func(topic string, value []byte) bool {
+			r := byTopic[topic].of
+			return r != nil && r.Covers != nil && !r.Covers(value)
+		}
+	}
 	return func(topic string) runner.RowReader {
 		r, err := describe(topic)
 		if err != nil {
 			return func(_, _ []byte, _ []record.Header) (k, v data.Value, _ error) { return k, v, err }
 		} else if r == nil {
+			delete(byTopic, topic)
 			return nil
 		}
 		if byTopic[topic].of != r {

@@ -182,7 +182,7 @@ func (w *Worker) Preview(
 		return shown, err
 	}
 	attempt := s.attempt(w.ports.Port, w.task(s, 0, 1))
-	attempt.Task.Preview, attempt.Allow, attempt.Rows = true, t.allow, w.rowsFor(s)
+	attempt.Task.Preview, attempt.Allow, attempt.Rows = true, t.allow, w.rowsFor(s, attempt.Task)
 	var all []runner.Previewed
 	tried, refused := w.try(ctx, previewTime, func(ctx context.Context) (err error) {
 		all, err = runner.Preview(ctx, attempt, cmp.Or(records, defaultPreview))

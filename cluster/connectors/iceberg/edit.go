@@ -67,7 +67,9 @@ func (t *target) apply(ctx context.Context, from *topic, records []connect.Recor
 	default:
 		applied, err = t.upsert(ctx, &e, gone)
 	}
-	t.decided = t.decided || applied
+	if t.decided = t.decided || applied; applied {
+		t.noteUndeclared(&e)
+	}
 	return applied, err
 }
 
@@ -237,6 +239,18 @@ func (s *sink) appendExact(dst []byte, converter string, v data.Value, stored []
 func (t *target) hasColumn(name string) bool {
 	fields, _ := t.Fields()
 	return columns.Index(fields, name) >= 0
+}
+
+// subjectUndeclared is stored.
+const subjectUndeclared = "undeclared"
+
+func (t *target) noteUndeclared(e *edit) {
+	leavesOut := t.sink.services.LeavesOut
+	if leavesOut != nil && e.StoredValue != nil && t.Ledger.Warnings[subjectUndeclared] == "" && leavesOut(e.topic.name, e.StoredValue) {
+		t.Ledger.Warn(subjectUndeclared, fmt.Sprintf("has the columns that SQL declares for topic %s, and so lacks other fields of its records, "+
+			"first at offset %d of partition %d. Unless they are of a dropped column, declare them with CREATE OR REPLACE, and %s",
+			e.topic.name, e.Place.Offset, e.Place.Number, rebuildWords))
+	}
 }
 
 func (t *target) noteLosses() {
