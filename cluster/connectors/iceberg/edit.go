@@ -151,7 +151,7 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	if e.Value.Tree == nil && row.Key != nil && !e.topic.Stream && t.sink.task.Config[keyMode] == modeAuto {
 		t.Ledger.Warn("tombstones", "is appended to, so its topic's tombstones delete no rows: if they should, build it again with mode=upsert")
 	}
-	if t.noteLosses(); e.Op != "" && hasLostValues(e.exact) {
+	if t.noteLosses(e); e.Op != "" && hasLostValues(e.exact) {
 		t.Ledger.Warn("exact", "has change events with values that their fields cannot hold, such as NaN; their header ms-exact is not stored")
 	}
 	return true, nil
@@ -180,6 +180,7 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 			"leave truncations out")
 	}
 	t.Truncate()
+	clear(t.untyped)
 	if e.topic.hint = (hint{}); e.topic.Partitions > 1 && e.sequence.At == (connect.Mark{}) {
 		t.Ledger.Warn("order", "was emptied in no order with the other partitions of its topic, so it may differ from its source")
 	}
@@ -216,7 +217,7 @@ func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, 
 	}
 	if plan.puts {
 		t.Put(t.row, t.encoder.Unsent)
-		t.noteLosses()
+		t.noteLosses(e)
 	}
 	return true, nil
 }
@@ -253,10 +254,10 @@ func (t *target) noteUndeclared(e *edit) {
 	}
 }
 
-func (t *target) noteLosses() {
+func (t *target) noteLosses(e *edit) {
 	for _, l := range t.encoder.Losses {
 		if l.What == columns.LostEmpty {
-			t.warnOfEmpty(l.Column)
+			t.warnOfEmpty(e, l.Column)
 			continue
 		}
 		t.Ledger.Warn(l.Column+" "+l.What, fmt.Sprintf("differs from its source in the column %.100q, where the sink has %s", l.Column, l.What))

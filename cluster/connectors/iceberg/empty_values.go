@@ -21,13 +21,15 @@ const (
 	maxLookAhead = 500
 )
 
-func (t *target) warnOfEmpty(column string) {
+func (t *target) warnOfEmpty(e *edit, column string) {
 	if t.Ledger.Warnings[subjectEmpty] != "" {
 		return
 	}
 	remedy := "declare the topic's fields in SQL, set schema=sql, and " + rebuildWords
-	if t.Ledger.Upsert {
-		remedy = "write those rows again once their fields have had values, as by `millstream connect snapshot` with --truncate"
+	if e.Op != "" && t.Ledger.Upsert {
+		remedy = "once those fields have had values, set truncate.enabled=true, and run `millstream connect snapshot` with --truncate"
+	} else if e.Op != "" { // SQL declares no envelope
+		remedy = "in queries, take null there for empty"
 	}
 	t.Ledger.Warn(subjectEmpty, fmt.Sprintf("has null in place of empty arrays or objects, such as in the column %.100q, because no value "+
 		"had shown their type yet: %s", column, remedy))
