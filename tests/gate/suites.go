@@ -403,7 +403,7 @@ func icebergSuites() []step {
 	const packages = "./tests/lakereaders ./tests/iceberg ./cluster/connectors/iceberg/internal/rest"
 	needs := []string{"weed", "postgres", "python-venv", "python/lakereaders"}
 	return []step{
-		suite("iceberg/readers", 240, folders, needs, goTest{packages: packages, skip: names("Spark")}),
+		suite("iceberg/readers", 240, folders, append([]string{"mongod"}, needs...), goTest{packages: packages, skip: names("Spark")}),
 		suite("iceberg/spark", 360, folders, append(needs, "javac", "mvn", "python/spark"),
 			goTest{packages: "./tests/lakereaders ./tests/iceberg", run: names("Spark")}),
 	}

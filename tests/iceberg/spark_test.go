@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/tests/lakereaders"
+	"github.com/millstream-io/millstream/tests/servers/seaweedfs"
 )
 
 // sparkSession runs statements in which @ stands for the sink's namespace.
@@ -99,6 +100,45 @@ func TestSparkMaintains(t *testing.T) {
 	}
 	stop()
 	d.awaitTable("orders")
+	w.awaitNoWarning()
+}
+
+// Goal: the sink goes on after Spark has rewritten its manifests, also when it rewrites those itself and expires their snapshots. Method:
+// Spark's manifests go to another bucket, since that of the catalog denies their names.
+func TestSparkRewritesManifests(t *testing.T) {
+	w := newWorld(t, external, 1)
+	spark, d := w.addSpark(), w.capture(shopTables, settings{"table.include.list": "public.orders"})
+	usual := settings{
+		"topics.regex": allCaptured, "iceberg.tables.default-partition-by": "bucket(customer,2),month(placed)",
+		"iceberg.tables.auto-create-props.write.metadata.path": seaweedfs.S3{}.NewURL(),
+	}
+	change := func(rounds int) {
+		for i := range rounds {
+			before := w.task().Figures["committed_snapshots"]
+			d.run(fmt.Sprintf("UPDATE orders SET total = total + 1, customer = customer + 1 WHERE id %% 7 = %d; "+
+				"DELETE FROM orders WHERE id = (SELECT min(id) FROM orders)", i%7))
+			w.awaitTask("does not commit", func(task report.TaskState) bool { return task.Figures["committed_snapshots"] > before })
+		}
+		d.awaitTable("orders")
+	}
+	w.putSink(usual, settings{"maintenance": "false"})
+	d.awaitTable("orders")
+	change(3)
+	result := spark.run("CALL lake.system.rewrite_manifests(table => '@.shop_public_orders')")
+	if n := result[0]["rewritten_manifests_count"]; n == nil || n == "0" {
+		t.Fatalf("it has done nothing: %v", result)
+	}
+	change(1)
+	w.putSink(usual, settings{"snapshot.retention.ms": "10000"})
+	w.awaitTask("does not start again", func(task report.TaskState) bool { return task.Figures["committed_snapshots"] == 0 })
+	change(12)
+	w.await(func() error {
+		if kept := spark.run("SELECT snapshot_id FROM lake.@.shop_public_orders.snapshots"); len(kept) > 1 {
+			return fmt.Errorf("%d snapshots have not expired", len(kept)-1)
+		}
+		return nil
+	})
+	change(1)
 	w.awaitNoWarning()
 }
 

@@ -79,6 +79,11 @@ func (r *Reader) RowsOfFile(metadataFile, filter string) ([]map[string]any, erro
 	return r.sorted("rows_of_file", metadataFile, filter)
 }
 
+// RowsOfTag returns the rows of a tag or a branch in a metadata file. Only PyIceberg has it.
+func (r *Reader) RowsOfTag(metadataFile, tag string) ([]map[string]any, error) {
+	return r.sorted("rows_of_tag", metadataFile, tag)
+}
+
 // Columns describes the current schema.
 func (r *Reader) Columns(namespace, table string) (columns []Column, err error) {
 	err = r.call(&columns, "columns", namespace, table)

@@ -44,6 +44,9 @@ class Reader:
     def rows_of_file(self, metadata_file: str, condition: str) -> canonical.Rows:
         return scan(StaticTable.from_metadata(metadata_file, self.properties), condition)
 
+    def rows_of_tag(self, metadata_file: str, tag: str) -> canonical.Rows:
+        return canonical.rows(StaticTable.from_metadata(metadata_file, self.properties).scan().use_ref(tag).to_arrow())
+
     def files(self, namespace: str, table: str) -> dict[str, Any]:
         loaded = self.load(namespace, table)
         referenced = {loaded.metadata_location, *(entry.metadata_file for entry in loaded.metadata.metadata_log)}
