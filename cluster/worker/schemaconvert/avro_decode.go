@@ -16,8 +16,12 @@ var errLeftOver = errors.New("bytes are left behind after its last field")
 
 func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value, error) {
 	// A writer also parses schemas, and never decodes with them.
-	compile := sync.OnceValues(func() (*avroWire, error) { return newAvroWire(top) })
-	reused := map[string]any{}
+	compile := sync.OnceValues(func() (*avroWire, error) {
+		if !finite {
+			return newAvroWire(top, nil)
+		}
+		return newAvroWire(top, newAvroSlots(top))
+	})
 	return func(payload []byte) (data.Value, error) {
 		if top.base == "bytes" { // Confluent's serializers write top-level bytes without their length
 			tree, err := typed.FromBytes(top.schema, payload)
@@ -28,8 +32,10 @@ func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value
 			return data.Value{}, err
 		}
 		d := avroDecoder{budget: typed.BudgetOf(len(payload))}
-		v, rest, err := wire.decode(payload, d.budget, reused)
-		defer clear(reused)
+		if wire.slots != nil {
+			defer wire.slots.clear()
+		}
+		v, rest, err := wire.decode(payload, d.budget)
 		if err != nil {
 			return decodedValue(nil, false, nil, err)
 		}
@@ -99,16 +105,23 @@ func (d *avroDecoder) tree(n *avroNode, v any, depth int) (any, error) {
 	case n.base == "union":
 		return d.union(n, v, depth)
 	case n.base == "record":
-		fields := v.(map[string]any)
 		o, err := d.object(n.schema)
 		for i := range o {
-			if o[i].Value, err = d.tree(n.parts[i], fields[fieldKey(i)], depth+1); err != nil {
+			if o[i].Value, err = d.tree(n.parts[i], fieldOf(v, i), depth+1); err != nil {
 				return nil, typed.In(o[i].Name, err)
 			}
 		}
 		return o, err
 	}
 	return d.list(n, v.([]any), depth)
+}
+
+// fieldOf returns a field of a record that the library has decoded.
+func fieldOf(record any, i int) any {
+	if slots, ok := record.(*avroSlots); ok {
+		return slots.field(i)
+	}
+	return record.(map[string]any)[fieldKey(i)]
 }
 
 // object returns a struct whose fields are all null.

@@ -16,7 +16,7 @@ func newAvroEncoder(s *data.Schema, derived string) (encoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	wire, err := newAvroWire(avroNames{}.node(parsed, ""))
+	wire, err := newAvroWire(avroNames{}.node(parsed, ""), nil)
 	e := &avroEncoder{}
 	return func(dst []byte, tree any) ([]byte, error) {
 		defer e.records.release(func(fields map[string]any) { clear(fields) })

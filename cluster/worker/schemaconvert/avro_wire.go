@@ -17,20 +17,27 @@ import (
 //     would then differ from one record to the next.
 //   - In a union of several types, each branch is a record with one field, whose name identifies the branch.
 //   - A boolean is one fixed byte. The library would decode every byte but 1 as false; here every byte but 0 is true, as in SQL.
-//   - Field i of a record is called fieldKey(i).
+//   - Field i of a record is called fieldKey(i), or after its slot if the record is decoded into avroSlots.
 //
 // The library rejects an array of more than 4,096 items that take no bytes, such as nulls or empty records.
 type avroWire struct {
 	*avro.Schema
 	records map[string]*avroNode // by their names in this schema
 	names   map[*avroNode]string
-	count   int // of named types
+	count   int        // of named types
+	slots   *avroSlots // may be nil
 }
 
-func newAvroWire(top *avroNode) (w *avroWire, _ error) {
+func newAvroWire(top *avroNode, slots *avroSlots) (w *avroWire, _ error) {
 	top.describe()
-	w = &avroWire{records: map[string]*avroNode{}, names: map[*avroNode]string{}}
-	parsed, err := avro.Language{}.Parse(textOf(w.typeOf(top)), nil)
+	w = &avroWire{records: map[string]*avroNode{}, names: map[*avroNode]string{}, slots: slots}
+	tree := w.typeOf(top)
+	if slots != nil {
+		for i, field := range typed.Get[[]any](tree.(data.Object), "fields") {
+			field.(data.Object)[0].Value = slots.names[i]
+		}
+	}
+	parsed, err := avro.Language{}.Parse(textOf(tree), nil)
 	w.Schema, _ = parsed.(*avro.Schema)
 	return w, err
 }
@@ -113,14 +120,19 @@ func (w *avroWire) record(name string, first int, types ...*avroNode) data.Objec
 
 var errShort = errors.New("it ends too early")
 
-// decode returns the library's generic value of an untrusted payload, and the bytes that follow the value. If the value is a
-// record, the library stores its fields in the empty map reused.
-func (w *avroWire) decode(payload []byte, budget typed.Budget, reused map[string]any) (v any, rest []byte, err error) {
-	v = reused
+// decode returns the library's generic value of an untrusted payload, and the bytes that follow the value. If there are slots,
+// they are the value.
+func (w *avroWire) decode(payload []byte, budget typed.Budget) (_ any, rest []byte, err error) {
 	payload, err = w.Prepare(payload, avro.Limits{Depth: data.MaxDepth, Values: int(budget), Weight: math.MaxInt})
-	if err == nil {
-		rest, err = w.Compiled.Decode(payload, &v)
+	if err != nil {
+		return nil, nil, w.translate(err)
 	}
+	if w.slots != nil {
+		rest, err = w.Compiled.Decode(payload, w.slots.all.Addr().Interface())
+		return w.slots, rest, w.translate(err)
+	}
+	var v any
+	rest, err = w.Compiled.Decode(payload, &v)
 	return v, rest, w.translate(err)
 }
 

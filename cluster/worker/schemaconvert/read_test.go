@@ -154,3 +154,24 @@ func TestWrongConverter(t *testing.T) {
 		}
 	}
 }
+
+// Goal: records have their values whether their fields fit the decoder's slots or not. Method: widths around that limit.
+func TestWideAvroRecords(t *testing.T) {
+	var cases []foreign
+	for _, width := range []int{0, 1, 64, 65, 300} {
+		var fields, members []string
+		var payload []byte
+		for i := range width {
+			fields = append(fields, fmt.Sprintf(`{"name":"s%d","type":"string"},{"name":"l%[1]d","type":"long"},`+
+				`{"name":"n%[1]d","type":["null","long"]}`, i))
+			members = append(members, fmt.Sprintf(`"s%d":"%03[1]d","l%[1]d":%[1]d,"n%[1]d":%d`, i, -i))
+			payload = binary.AppendVarint(fmt.Appendf(payload, "\x06%03d", i), int64(i))
+			payload = binary.AppendVarint(append(payload, 2), int64(-i))
+		}
+		cases = append(cases, foreign{
+			text:    `{"type":"record","name":"Wide","fields":[` + strings.Join(fields, ",") + `]}`,
+			payload: string(payload), want: "{" + strings.Join(members, ",") + "}",
+		})
+	}
+	readAll(t, schema.Avro, cases)
+}
