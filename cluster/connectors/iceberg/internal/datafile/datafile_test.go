@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
+
+	"github.com/parquet-go/parquet-go"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
@@ -115,5 +118,36 @@ func TestDamage(t *testing.T) {
 	file[60] ^= 1
 	if Read(bytes.NewReader(file), int64(len(file)), fields, nil, func(int64, []byte) error { return nil }) == nil {
 		t.Error("no error")
+	}
+}
+
+// Goal: only strings that repeat get a dictionary, and both encodings have the bounds by which readers skip rows.
+func TestDictionaries(t *testing.T) {
+	text, random := iceberg.Type{Kind: iceberg.String}, rand.New(rand.NewPCG(1, 1))
+	var out bytes.Buffer
+	w := NewWriter(&out, []iceberg.Field{{ID: 1, Name: "few", Type: text}, {ID: 2, Name: "unique", Type: text}}, "zstd")
+	var values [2][]string
+	for range 30_000 {
+		few, unique := fmt.Sprint("city number ", random.IntN(1000)), fmt.Sprint(random.Uint64())
+		values[0], values[1] = append(values[0], few), append(values[1], unique)
+		if err := w.Write(cell.Close(cell.AppendBytes(cell.AppendBytes(cell.Open(nil), few), unique))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	file, err := parquet.OpenFile(bytes.NewReader(out.Bytes()), int64(out.Len()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, column := range file.Metadata().RowGroups[0].Columns {
+		m := column.MetaData
+		if has := m.DictionaryPageOffset != 0; has != (i == 0) {
+			t.Errorf("%s has a dictionary: %v", m.PathInSchema, has)
+		}
+		if s := m.Statistics; string(s.MinValue) != slices.Min(values[i]) || string(s.MaxValue) != slices.Max(values[i]) {
+			t.Errorf("%s has the bounds %q and %q", m.PathInSchema, s.MinValue, s.MaxValue)
+		}
 	}
 }

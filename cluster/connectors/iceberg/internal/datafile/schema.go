@@ -29,26 +29,27 @@ type orderedGroup struct {
 
 func (g orderedGroup) Fields() []parquet.Field { return slices.Clone(g.fields) }
 
-func groupOf(fields []iceberg.Field) parquet.Node {
+// groupOf returns the schema of some fields. plain has the IDs of the strings that get no dictionary.
+func groupOf(fields []iceberg.Field, plain map[int]bool) parquet.Node {
 	g := orderedGroup{Group: parquet.Group{}}
 	for _, f := range fields {
-		g.Group[f.Name] = nodeOf(f)
+		g.Group[f.Name] = nodeOf(f, plain)
 		g.fields = append(g.fields, parquet.Group{f.Name: g.Group[f.Name]}.Fields()...)
 	}
 	return g
 }
 
-func nodeOf(f iceberg.Field) parquet.Node {
+func nodeOf(f iceberg.Field, plain map[int]bool) parquet.Node {
 	var node parquet.Node
 	switch t := f.Type; t.Kind {
 	case iceberg.Struct:
-		node = groupOf(t.Fields)
+		node = groupOf(t.Fields, plain)
 	case iceberg.List:
-		node = parquet.List(nodeOf(t.Fields[0]))
+		node = parquet.List(nodeOf(t.Fields[0], plain))
 	case iceberg.Map:
-		node = parquet.Map(nodeOf(t.Fields[0]), nodeOf(t.Fields[1]))
+		node = parquet.Map(nodeOf(t.Fields[0], plain), nodeOf(t.Fields[1], plain))
 	default:
-		node = leafOf(t)
+		node = leafOf(t, plain[f.ID])
 	}
 	if !f.Required {
 		node = parquet.Optional(node)
@@ -56,8 +57,9 @@ func nodeOf(f iceberg.Field) parquet.Node {
 	return parquet.FieldID(node, f.ID)
 }
 
-// leafOf follows appendix A of the specification. Strings get a dictionary, since some readers lack parquet-go's default encoding.
-func leafOf(t iceberg.Type) parquet.Node {
+// leafOf follows appendix A of the specification. Strings are plain or have a dictionary, since some readers lack parquet-go's default
+// encoding.
+func leafOf(t iceberg.Type, isPlain bool) parquet.Node {
 	switch t.Kind {
 	case iceberg.Boolean:
 		return parquet.Leaf(parquet.BooleanType)
@@ -78,6 +80,9 @@ func leafOf(t iceberg.Type) parquet.Node {
 	case iceberg.Timestamp, iceberg.TimestampTZ:
 		return parquet.TimestampAdjusted(parquet.Microsecond, t.Kind == iceberg.TimestampTZ)
 	case iceberg.String:
+		if isPlain {
+			return parquet.Encoded(parquet.String(), &parquet.Plain)
+		}
 		return parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
 	case iceberg.UUID:
 		return parquet.UUID()

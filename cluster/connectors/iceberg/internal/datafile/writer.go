@@ -14,6 +14,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
 	"github.com/parquet-go/parquet-go/compress/zstd"
@@ -23,7 +24,7 @@ import (
 )
 
 const (
-	// Rows are given to the columns in batches of this many rows or bytes.
+	// Rows are given to the columns in batches of this many rows or bytes. The first is a sample, which only the bytes limit.
 	batchRows  = 256
 	batchBytes = 256 << 10
 	// The columns also get them once they have this many values.
@@ -58,10 +59,11 @@ type ColumnStats struct {
 
 // Writer writes one file.
 type Writer struct {
-	file   columnFile
-	out    counter
-	root   part
-	leaves []*part
+	file    columnFile // nil until the first values have shown which encodings suit them
+	options []parquet.WriterOption
+	out     counter
+	root    part
+	leaves  []*part
 
 	batch    []byte // encoded rows
 	row      cell.Value
@@ -107,19 +109,43 @@ func (c *counter) Write(b []byte) (int, error) {
 
 // NewWriter begins a file with these columns. codec is a key of Codecs.
 func NewWriter(out io.Writer, fields []iceberg.Field, codec string) *Writer {
-	w := &Writer{out: counter{Writer: out}}
+	w := &Writer{out: counter{Writer: out}, options: []parquet.WriterOption{parquet.Compression(Codecs[codec])}}
 	w.root.field = iceberg.Field{Required: true, Type: iceberg.Type{Kind: iceberg.Struct, Fields: fields}}
-	options := []parquet.WriterOption{parquet.NewSchema("table", groupOf(fields)), parquet.Compression(Codecs[codec])}
-	w.place(&w.root, 0, 0, nil, &options)
-	share := max(columnBudget/len(w.leaves), 4<<10)
-	options = append(options, parquet.PageBufferSize(min(share, 256<<10)), parquet.DictionaryMaxBytes(int64(min(share, 256<<10))),
-		parquet.DataPageStatistics(false))
-	w.file = parquet.NewWriter(&w.out, options...)
+	w.place(&w.root, 0, 0, nil)
 	return w
 }
 
+// begin creates the file, with the values that the columns have so far as a sample.
+func (w *Writer) begin() {
+	share, plain := min(max(columnBudget/len(w.leaves), 4<<10), 256<<10), map[int]bool{}
+	for _, leaf := range w.leaves {
+		plain[leaf.field.ID] = leaf.field.Type.Kind == iceberg.String && dictionaryBytes(leaf.values) > share
+	}
+	w.file = parquet.NewWriter(&w.out, append(w.options, parquet.NewSchema("table", groupOf(w.root.field.Type.Fields, plain)),
+		parquet.PageBufferSize(share), parquet.DictionaryMaxBytes(int64(share)), parquet.DataPageStatistics(false))...)
+}
+
+// dictionaryBytes estimates the size of the dictionary for the column that some strings are from. parquet-go gives up a dictionary that
+// is too large only after a page of each row group, which may be all its values.
+//
+// Among n values that are drawn from d, about n²/2d repeat an earlier one.
+func dictionaryBytes(sample []parquet.Value) int {
+	seen, repeats, size := make(map[uint64]bool, len(sample)), 0, 0
+	for i := range sample {
+		if v := &sample[i]; !v.IsNull() {
+			hash := xxhash.Sum64(v.ByteArray())
+			if seen[hash] {
+				repeats++
+			} else {
+				seen[hash], size = true, size+len(v.ByteArray())
+			}
+		}
+	}
+	return size * max(len(seen)/(2*repeats+2), 1)
+}
+
 // place gives a part and its parts their levels and columns. path leads to it in the Parquet schema.
-func (w *Writer) place(p *part, definition, repetition int, path []string, options *[]parquet.WriterOption) {
+func (w *Writer) place(p *part, definition, repetition int, path []string) {
 	t := p.field.Type
 	if !p.field.Required {
 		definition++
@@ -134,7 +160,7 @@ func (w *Writer) place(p *part, definition, repetition int, path []string, optio
 	p.repetition, p.parts = repetition, make([]part, len(t.Fields))
 	for i, f := range t.Fields {
 		p.parts[i].field = f
-		w.place(&p.parts[i], definition, repetition, append(slices.Clone(path), f.Name), options)
+		w.place(&p.parts[i], definition, repetition, append(slices.Clone(path), f.Name))
 		p.leaves += p.parts[i].leaves
 	}
 	if t.IsNested() {
@@ -147,7 +173,7 @@ func (w *Writer) place(p *part, definition, repetition int, path []string, optio
 	// Readers would skip rows by Parquet's own bounds: they leave out NaN, and parquet-go orders a decimal's bytes without their sign.
 	if t.Kind == iceberg.Float || t.Kind == iceberg.Double || t.Kind == iceberg.Decimal && t.Precision > int64Digits ||
 		t.Kind == iceberg.Binary { // these would only be large
-		*options = append(*options, parquet.SkipPageBounds(path...))
+		w.options = append(w.options, parquet.SkipPageBounds(path...))
 	}
 }
 
@@ -155,7 +181,7 @@ func (w *Writer) place(p *part, definition, repetition int, path []string, optio
 func (w *Writer) Write(row []byte) error {
 	w.batch = append(w.batch, row...)
 	w.rows++
-	if w.batched++; w.batched < batchRows && len(w.batch) < batchBytes {
+	if w.batched++; (w.batched < batchRows || w.file == nil) && len(w.batch) < batchBytes {
 		return nil
 	}
 	return w.flush()
@@ -184,6 +210,9 @@ func (w *Writer) flush() error {
 }
 
 func (w *Writer) writeColumns() error {
+	if w.file == nil {
+		w.begin()
+	}
 	for i, column := range w.file.ColumnWriters() {
 		leaf := w.leaves[i]
 		if _, err := column.WriteRowValues(leaf.values); err != nil {
@@ -287,6 +316,9 @@ func (w *Writer) setPrimitive(to *parquet.Value, t *iceberg.Type, v *cell.Value)
 func (w *Writer) Close() (Stats, error) {
 	if err := w.flush(); err != nil {
 		return Stats{}, err
+	}
+	if w.file == nil { // it has no rows
+		w.begin()
 	}
 	if err := w.file.Close(); err != nil {
 		return Stats{}, err
