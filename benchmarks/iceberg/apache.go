@@ -83,8 +83,8 @@ func lastSummary(table string) summary {
 	version, _ := os.ReadFile(filepath.Join(table, "metadata", "version-hint.text"))
 	text, _ := os.ReadFile(filepath.Join(table, "metadata", fmt.Sprintf("v%s.metadata.json", version)))
 	var m metadata
-	if json.Unmarshal(text, &m) != nil || len(m.Snapshots) == 0 {
+	if json.Unmarshal(text, &m) != nil {
 		return summary{}
 	}
-	return m.Snapshots[len(m.Snapshots)-1].Summary
+	return m.lastSummary()
 }

@@ -22,7 +22,7 @@ type settings struct {
 	records, upserts, keys int
 	commits, commitRecords int
 	interval, profile      time.Duration
-	parts, binary          string
+	parts, binary, memory  string
 }
 
 // bench is what the parts share. Its methods end the part at an error.
@@ -42,6 +42,7 @@ func main() {
 	flag.IntVar(&c.commitRecords, "commit-records", 1000, "records of each")
 	flag.DurationVar(&c.interval, "interval", 10*time.Second, "the commit interval of appends and upserts")
 	flag.DurationVar(&c.profile, "profile", 0, "write cpu.pprof for this long from the start of each measurement; under three minutes")
+	flag.StringVar(&c.memory, "memory", "512MiB", "the node's GOMEMLIMIT; if empty, its limit is the machine's memory")
 	flag.StringVar(&c.parts, "parts", allParts, "the parts to run")
 	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
 	measure.Main(func(out io.Writer) error { return run(c, out) })

@@ -35,7 +35,7 @@ func (b *bench) startNode() *node {
 }
 
 func (n *node) start() {
-	p, err := harness.Start(harness.NodeCommand(n.b.binary, n.dir))
+	p, err := harness.Start(append([]string{"env", "GOMEMLIMIT=" + n.b.memory}, harness.NodeCommand(n.b.binary, n.dir)...))
 	n.b.must(err)
 	n.Process, n.reader = p, nil
 }
@@ -121,15 +121,19 @@ type metadata struct {
 	Properties struct {
 		NewestMs int64 `json:"millstream.newest-record-ms,string"`
 	}
-	Snapshots []struct{ Summary summary }
+	Sequence  int `json:"last-sequence-number"`
+	Snapshots []struct {
+		Sequence int `json:"sequence-number"`
+		Summary  summary
+	}
 }
 
-// summaries returns those of the snapshots, the oldest first.
-func (m metadata) summaries() (all []summary) {
-	for _, s := range m.Snapshots {
-		all = append(all, s.Summary)
+// lastSummary is empty if the table has no snapshot.
+func (m metadata) lastSummary() summary {
+	if len(m.Snapshots) == 0 {
+		return summary{}
 	}
-	return all
+	return m.Snapshots[len(m.Snapshots)-1].Summary
 }
 
 // summary has the counts of a snapshot.

@@ -49,20 +49,23 @@ func (b *bench) upsertInto(ctx context.Context, subject string, keys int) {
 		n := b.startNode()
 		t := n.newTopic(ctx, "orders", true)
 		n.produce(ctx, t, keys, added)
+		n.restart()
+		loading := b.newCost(n.Pid())
 		n.connect(t, b.interval)
-		n.settle(ctx, t, b.newCost(n.Pid()))
+		n.settle(ctx, t, loading)
+		b.out.Add(subject+"/loading", i, loading.figures(keys))
 		n.command(t, "stop")
 		n.restart() // no task is left to see the next records
 		n.produce(ctx, t, b.upserts, changed)
 		n.restart()
-		figures := n.drain(ctx, t, b.upserts, len(n.load(t).summaries()), func() { n.command(t, "resume") })
+		figures := n.drain(ctx, t, b.upserts, n.load(t).Sequence, func() { n.command(t, "resume") })
 		figures["keys"] = float64(keys)
 		b.out.Add(subject, i, figures)
 		n.close()
 	}
 }
 
-// drain measures how a connector takes the last records of a topic into a table that has some snapshots, and checks the table.
+// drain measures how a connector takes the last records of a topic into a table that has had some snapshots, and checks the table.
 func (n *node) drain(ctx context.Context, t *topic, records, snapshots int, start func()) map[string]float64 {
 	c := n.b.newCost(n.Pid())
 	start()
@@ -73,15 +76,19 @@ func (n *node) drain(ctx context.Context, t *topic, records, snapshots int, star
 	n.settle(ctx, t, c)
 	profiled.Wait()
 	n.b.check(n, tableOf(t), t)
-	figures, summaries := c.figures(records), n.load(t).summaries()[snapshots:]
-	var rewritten float64
-	for _, s := range summaries {
-		if s.Operation == "replace" {
-			rewritten += s.Added
+	figures, m := c.figures(records), n.load(t)
+	var added, rewritten float64 // by the snapshots that have not expired
+	for _, s := range m.Snapshots {
+		switch {
+		case s.Sequence <= snapshots:
+		case s.Summary.Operation == "replace":
+			rewritten += s.Summary.Added
+		default:
+			added += s.Summary.Added
 		}
 	}
-	figures["rewritten_per_record"], figures["snapshots"] = rewritten/float64(records), float64(len(summaries))
-	figures["record_bytes"], figures["table_mb"] = float64(t.bytes)/float64(t.records), summaries[len(summaries)-1].Bytes/1e6
+	figures["rewritten_per_row"], figures["snapshots"] = rewritten/added, float64(m.Sequence-snapshots)
+	figures["record_bytes"], figures["table_mb"] = float64(t.bytes)/float64(t.records), m.lastSummary().Bytes/1e6
 	return figures
 }
 

@@ -60,10 +60,10 @@ func (n *node) age(ctx context.Context, t *topic) {
 }
 
 func (n *node) shape(t *topic) map[string]float64 {
-	summaries := n.load(t).summaries()
-	last := summaries[len(summaries)-1]
+	m := n.load(t)
+	last := m.lastSummary()
 	return map[string]float64{
-		"snapshots": float64(len(summaries)), "data_files": last.DataFiles, "delete_files": last.DeleteFiles, "table_mb": last.Bytes / 1e6,
+		"snapshots": float64(len(m.Snapshots)), "data_files": last.DataFiles, "delete_files": last.DeleteFiles, "table_mb": last.Bytes / 1e6,
 		"deleted_percent": 100 * (1 - float64(len(t.versions))/last.Records),
 	}
 }
