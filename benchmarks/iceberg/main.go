@@ -15,7 +15,10 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-const produceBatch = 20_000
+const (
+	produceBatch = 20_000
+	leastMemory  = 512 << 20 // that a node should get
+)
 
 type settings struct {
 	measure.Settings
@@ -42,18 +45,22 @@ func main() {
 	flag.IntVar(&c.commitRecords, "commit-records", 1000, "records of each")
 	flag.DurationVar(&c.interval, "interval", 10*time.Second, "the commit interval of appends and upserts")
 	flag.DurationVar(&c.profile, "profile", 0, "write cpu.pprof for this long from the start of each measurement; under three minutes")
-	flag.StringVar(&c.memory, "memory", "512MiB", "the node's GOMEMLIMIT; if empty, its limit is the machine's memory")
+	flag.StringVar(&c.memory, "memory", "2GiB", "the node's GOMEMLIMIT, except in the part limited; if empty, it has the machine's memory")
 	flag.StringVar(&c.parts, "parts", allParts, "the parts to run")
 	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 
-const allParts = "appends,small,large,scans,apache"
+const allParts = "appends,small,large,limited,scans,apache"
 
 var parts = map[string]func(*bench, context.Context){
 	"appends": (*bench).appends, "apache": (*bench).apache, "scans": (*bench).scans,
 	"small": func(b *bench, ctx context.Context) { b.upsertInto(ctx, smallTable, b.keys/10) },
 	"large": func(b *bench, ctx context.Context) { b.upsertInto(ctx, largeTable, b.keys) },
+	"limited": func(b *bench, ctx context.Context) {
+		b.memory = fmt.Sprint(leastMemory)
+		b.upsertInto(ctx, limitedTable, b.keys)
+	},
 }
 
 func run(c settings, w io.Writer) error {
@@ -97,6 +104,11 @@ func compare(out *measure.Results, parts string) {
 	}
 	if has("large") && has("small") {
 		out.Ratio("anon_mb", largeTable, smallTable, "about 1")
+	}
+	if has("limited") {
+		for _, subject := range []string{limitedTable + loadingPhase, limitedTable} {
+			out.Bar("anon_mb", subject, fmt.Sprintf("≤ %.0f", leastMemory/1e6))
+		}
 	}
 	for _, mode := range modes {
 		for _, s := range scanQueries {

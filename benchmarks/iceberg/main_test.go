@@ -17,7 +17,8 @@ import (
 // Goal: the program runs to completion. Method: tiny sizes, without Apache's sink, whose three JVMs take minutes.
 func TestQuick(t *testing.T) {
 	var out strings.Builder
-	c := settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}, parts: "appends,small,large,scans", binary: harness.Binary(t)}
+	c := settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}, binary: harness.Binary(t), memory: "2GiB"}
+	c.parts = strings.TrimSuffix(allParts, ",apache")
 	err := run(c, &out)
 	if t.Log(&out); strings.Contains(out.String(), "# left out") {
 		t.Skip("DuckDB is not in $CI_TOOLS")

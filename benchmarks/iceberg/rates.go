@@ -21,6 +21,8 @@ const (
 	apacheWithBroker = "append/apache worker and broker"
 	smallTable       = "upsert/small"
 	largeTable       = "upsert/large"
+	limitedTable     = "upsert/limited"
+	loadingPhase     = "/loading" // follows the name of an upserted table
 )
 
 const (
@@ -53,7 +55,7 @@ func (b *bench) upsertInto(ctx context.Context, subject string, keys int) {
 		loading := b.newCost(n.Pid())
 		n.connect(t, b.interval)
 		n.settle(ctx, t, loading)
-		b.out.Add(subject+"/loading", i, loading.figures(keys))
+		b.out.Add(subject+loadingPhase, i, loading.figures(keys))
 		n.command(t, "stop")
 		n.restart() // no task is left to see the next records
 		n.produce(ctx, t, b.upserts, changed)
