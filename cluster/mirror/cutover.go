@@ -24,6 +24,8 @@ type VerifiedTopic struct {
 	// Expired counts the offsets that retention has deleted in only one cluster, and so were not compared.
 	Expired int64    `json:"expired,omitempty"`
 	Details []string `json:"details,omitempty"` // each names a partition and an offset, and reveals no record
+	// SchemaDoubts means that Details name records whose schema IDs are wrong or unchecked, whatever the Verdict.
+	SchemaDoubts bool `json:"schema_doubts,omitempty"`
 }
 
 // Promote asks for topics to become writable.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,7 +33,7 @@ func verificationListing(v mirror.Verification) listing {
 	l := listing{columns: []string{"topic", "result", "records", "not copied yet", "expired", "details"}, value: v}
 	order := []mirror.Verdict{mirror.Equal, mirror.Incomparable, mirror.Differs}
 	for _, t := range slices.SortedStableFunc(slices.Values(v.Topics), func(a, b mirror.VerifiedTopic) int {
-		return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
+		return cmp.Or(slices.Index(order, a.Verdict)-slices.Index(order, b.Verdict), min(len(a.Details), 1)-min(len(b.Details), 1))
 	}) {
 		details := orDash(oneLine(strings.Join(t.Details, "; ")))
 		l.rows = append(l.rows, []string{t.Name, string(t.Verdict), known(t.Records), known(t.Behind), known(t.Expired), details})
@@ -42,7 +43,7 @@ func verificationListing(v mirror.Verification) listing {
 }
 
 func (s *shell) judgeVerification(name string, v mirror.Verification) error {
-	var differing, incomparable []string
+	var differing, incomparable, doubted []string
 	var records, behind int64
 	for _, t := range v.Topics {
 		records, behind = records+t.Records, behind+t.Behind
@@ -50,6 +51,8 @@ func (s *shell) judgeVerification(name string, v mirror.Verification) error {
 			differing = append(differing, t.Name)
 		} else if t.Verdict != mirror.Equal {
 			incomparable = append(incomparable, t.Name)
+		} else if t.SchemaDoubts {
+			doubted = append(doubted, t.Name)
 		}
 	}
 	switch {
@@ -58,6 +61,9 @@ func (s *shell) judgeVerification(name string, v mirror.Verification) error {
 			hint("`millstream mirror status %s` may say why", name)
 	case incomparable != nil:
 		return fail(exitPartial, "not all topics can be compared").because("%.300s", strings.Join(incomparable, ", "))
+	case doubted != nil:
+		return fail(exitPartial, "all records are equal, but some may be decoded with a wrong schema").
+			because("%.300s", strings.Join(doubted, ", ")).hint("the details of those topics say what to do")
 	case len(v.Topics) == 0:
 		return fail(exitPartial, fmt.Sprintf("mirror %q has no topic to compare", name)).hint("millstream mirror status %s", name)
 	}

@@ -5,6 +5,7 @@ package schemasync
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -70,8 +71,8 @@ func misfitRefusal(env *site.Env, found omissions) error {
 	return fmt.Errorf("%s with `millstream mirror alter %s %s=RE`, or use --force", misfits.warnings()[0], env.Task.Connector, keyUnchecked)
 }
 
-// samplePromoted samples a partition with records of each mirrored topic, and then others up to partitionsInTurn. It also returns the
-// topics that may have records, of which it has read none.
+// samplePromoted samples partitions with records: of each mirrored topic its share of partitionsInTurn, and at least one. It also
+// returns the topics that may have records, of which it has read none.
 func samplePromoted(ctx context.Context, env *site.Env, topics []mirror.Topic) (s samples, unread []string) {
 	ctx, cancel := context.WithTimeout(ctx, turnTime)
 	defer cancel()
@@ -79,24 +80,23 @@ func samplePromoted(ctx context.Context, env *site.Env, topics []mirror.Topic) (
 	if len(parts) == 0 {
 		return s, nil
 	}
-	ranges, taken := env.Target.Logs.Ranges(ctx, parts), map[string]bool{}
-	var others []int
-	for i, p := range parts {
-		switch has := ranges[i]; {
-		case has.Err == nil && has.Start >= has.End:
-		case taken[p.Topic]:
-			others = append(others, i)
-		default:
-			taken[p.Topic] = ctx.Err() == nil && s.takeCopy(ctx, env, p, has)
+	ranges, withRecords := env.Target.Logs.Ranges(ctx, parts), map[string][]int{}
+	for i, has := range ranges {
+		if has.Err != nil || has.Start < has.End {
+			withRecords[parts[i].Topic] = append(withRecords[parts[i].Topic], i)
 		}
 	}
-	for n, i := range others {
-		if len(taken)+n < partitionsInTurn && ctx.Err() == nil {
-			s.takeCopy(ctx, env, parts[i], ranges[i])
+	names := slices.Sorted(maps.Keys(withRecords))
+	taken := make([]int, len(names))
+	site.Each(len(names), copySamplers, func(n int) {
+		for _, i := range withRecords[names[n]] {
+			if taken[n] < max(partitionsInTurn/len(names), 1) && ctx.Err() == nil && s.takeCopy(ctx, env, parts[i], ranges[i]) {
+				taken[n]++
+			}
 		}
-	}
-	for name, ok := range taken {
-		if !ok {
+	})
+	for n, name := range names {
+		if taken[n] == 0 {
 			unread = append(unread, name)
 		}
 	}

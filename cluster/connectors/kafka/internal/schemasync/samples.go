@@ -31,6 +31,7 @@ const (
 	// A refresh and a promotion sample the copies. Records may be waiting meanwhile.
 	partitionsInTurn = 64
 	turnTime         = time.Second
+	copySamplers     = 8 // of a promotion
 
 	// A dry run samples the other cluster.
 	sourceSamplers = 4
@@ -108,9 +109,11 @@ func (c *idCounts) add(b []byte, numbers bool) {
 	}
 }
 
-// addTo doubts a large ID that only one record has. Registries count from 1 or 100,001, and random bytes rarely give so little.
+// largeID exceeds the IDs of registries, which count from 1 or 100,001. Random bytes rarely give so little.
+const largeID = 1 << 24
+
+// addTo doubts a large ID that only one record has.
 func (c *idCounts) addTo(ids map[sampledID]payload, doubt evidence) {
-	const largeID = 1 << 24
 	for id, records := range c.records {
 		if c.clear[id] && (id <= largeID || records > 1) {
 			ids[sampledID{id, sure}] = c.first[id]

@@ -1,12 +1,15 @@
 package schemasync
 
-// A sample can miss a rare ID, and the one record that it decodes may fit a wrong schema by chance. So a verification judges the IDs of
-// every batch of the copies as review.go does, and decodes all their records. It remembers only the first finding of each kind.
+// A sample can miss a rare ID, and the one record that it decodes may fit a wrong schema by chance. So a verification judges the ID of
+// every key and value of the copies as review.go does, and decodes them all. It remembers only the first finding of each kind.
+//
+// Among many binary keys, some look like the wire format. So what is found in a topic's keys counts only if the other registry has a
+// subject for them, or if most of them look like that. The same holds for its values.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -17,64 +20,85 @@ import (
 // verifiedBytes is the size of each read.
 const verifiedBytes = 1 << 20
 
-// Verify adds what is wrong with the schema IDs of records to the details of the topics that are mirrored and checked. That leaves their
-// verdicts as they are: the originals have the same bytes.
+// Verify adds what is wrong with the schema IDs of records to the topics that are mirrored and checked. That leaves their verdicts as
+// they are: the originals have the same bytes.
 func Verify(ctx context.Context, env *site.Env, verified []mirror.VerifiedTopic) {
 	if !copiesSchemas(env) {
 		return
 	}
-	checks, v := checkedTopics(env), verifier{env: env}
+	// The ends of all topics come first, so that the registry has the IDs of all records before them.
+	checks, parts, counts := checkedTopics(env), []mirror.Partition(nil), make([]int, len(verified))
 	for i := range verified {
 		if t, exists := env.Target.Logs.Topic(verified[i].Name); exists && t.Mirrored() && checks(t.Name) {
-			verified[i].Details = append(verified[i].Details, v.topic(ctx, t)...)
+			for n := range t.Partitions {
+				parts = append(parts, t.Partition(n))
+			}
+			counts[i] = t.Partitions
 		}
+	}
+	ranges, v := env.Target.Logs.Ranges(ctx, parts), verifier{env: env}
+	for i, n := range counts {
+		findings := v.topic(ctx, verified[i].Name, parts[:n], ranges[:n])
+		verified[i].Details, verified[i].SchemaDoubts = append(verified[i].Details, findings...), len(findings) > 0
+		parts, ranges = parts[n:], ranges[n:]
 	}
 }
 
-// verifier reads the registry only if a record needs it.
+// verifier reads the registry once, when the first record needs it.
 type verifier struct {
 	env        *site.Env
 	registries registries
 	decoder    *decoder // nil until the registry is read
-	unread     error    // of the registry, which is then not asked again
-	// isFresh means that the registry was read after the ends of the present topic, so that it has the IDs of all its records.
-	isFresh bool
-	found   map[omission]string // in the present topic
+	unread     error    // of the registry
+	isGone     bool     // the other registry is, and its schemas have stayed here
+
+	keys, values verifiedPart // of the present topic
 }
 
-func (v *verifier) topic(ctx context.Context, t mirror.Topic) (details []string) {
-	parts := make([]mirror.Partition, t.Partitions)
-	for n := range parts {
-		parts[n] = t.Partition(n)
+// verifiedPart is the keys or the values of a topic.
+type verifiedPart struct {
+	isKey         bool
+	framed, other int64               // how many are in the wire format, and how many are not
+	found         map[omission]string // where each was first seen
+}
+
+func (v *verifier) topic(ctx context.Context, name string, parts []mirror.Partition, ranges []mirror.Range) (findings []string) {
+	v.keys, v.values = verifiedPart{isKey: true, found: map[omission]string{}}, verifiedPart{found: map[omission]string{}}
+	var err error
+	for n := 0; n < len(parts) && err == nil; n++ {
+		err = v.partition(ctx, parts[n], ranges[n])
 	}
-	v.found, v.isFresh = map[omission]string{}, false
-	for n, has := range v.env.Target.Logs.Ranges(ctx, parts) {
-		if err := v.partition(ctx, parts[n], has); err != nil {
-			details = append(details, fmt.Sprintf("the schema ids of its records are not all checked: %v", err))
-			break
+	found := omissions{}
+	for subject, part := range map[string]verifiedPart{name + "-key": v.keys, name + "-value": v.values} {
+		usesRegistry := part.framed > part.other || v.registries.subjects[subject]
+		for kind, where := range part.found {
+			if usesRegistry || kind == omitGUID {
+				found.add(kind, where)
+			}
+		}
+		if usesRegistry {
+			err = cmp.Or(err, v.unread)
 		}
 	}
-	for _, kind := range slices.Sorted(maps.Keys(v.found)) {
-		details = append(details, omissions{kind: {v.found[kind]: true}}.warnings()...)
+	if findings = found.warnings(); err != nil {
+		findings = append(findings, fmt.Sprintf("the schema ids of its records are not all checked: %v", err))
 	}
-	return details
+	return findings
 }
 
 func (v *verifier) partition(ctx context.Context, p mirror.Partition, has mirror.Range) error {
+	logs := v.env.Target.Logs
 	for from := has.Start; from < has.End && has.Err == nil; {
-		got := v.env.Target.Logs.Read(ctx, []mirror.Read{{Partition: p, From: from, MaxBytes: verifiedBytes}}, verifiedBytes, 0)[0]
+		got := logs.Read(ctx, []mirror.Read{{Partition: p, From: from, MaxBytes: verifiedBytes}}, verifiedBytes, 0)[0]
 		if got.Err != nil {
-			now := v.env.Target.Logs.Ranges(ctx, []mirror.Partition{p})[0]
+			now := logs.Ranges(ctx, []mirror.Partition{p})[0]
 			if hasExpired := now.Err == nil && now.Start > from; !hasExpired {
 				return got.Err
 			}
 			got = mirror.Records{Next: now.Start}
 		}
 		for _, b := range got.Batches {
-			if b.BaseOffset() >= has.End {
-				break
-			}
-			if err := v.batch(ctx, p, b); err != nil {
+			if err := v.batch(ctx, p, b, from, has.End); err != nil {
 				return err
 			}
 		}
@@ -86,58 +110,72 @@ func (v *verifier) partition(ctx context.Context, p mirror.Partition, has mirror
 	return has.Err
 }
 
-func (v *verifier) batch(ctx context.Context, p mirror.Partition, b record.Batch) error {
-	for one := range idsOf(b) {
-		isUnknown := v.decoder == nil || v.registries.copied && v.registries.subjectsOf[one.id] == nil
-		if isUnknown && !v.isFresh {
-			if err := v.readRegistry(ctx); err != nil {
-				return err
-			}
-		}
-		at, misfit := b.BaseOffset(), false
-		if v.found[omitMisfit] == "" {
-			at, misfit = v.firstMisfit(b, one)
-		}
-		if kind, named := v.registries.judge(p.Topic, one, misfit); named && v.found[kind] == "" {
-			v.found[kind] = fmt.Sprintf("%s (id %d in partition %d, from offset %d)", p.Topic, one.id, p.Number, at)
-			if kind == omitGUID {
-				v.found[kind] = p.Topic
-			}
+// batch takes the records in [from, to).
+func (v *verifier) batch(ctx context.Context, p mirror.Partition, b record.Batch, from, to record.Offset) error {
+	var reader record.Reader
+	if err := reader.Open(b, maxBatchBytes); err != nil {
+		return err
+	}
+	for r := new(record.Record); reader.Next(r); {
+		switch {
+		case r.Offset < from || r.Offset >= to:
+		case slices.ContainsFunc(r.Headers, namesGUID):
+			v.values.found[omitGUID] = p.Topic
+		default:
+			v.judge(ctx, &v.keys, r.Key, p, r.Offset)
+			v.judge(ctx, &v.values, r.Value, p, r.Offset)
 		}
 	}
 	return nil
+}
+
+// judge takes one key or value.
+func (v *verifier) judge(ctx context.Context, part *verifiedPart, b []byte, p mirror.Partition, at record.Offset) {
+	id, ok := schemaID(b)
+	if !ok {
+		if b != nil {
+			part.other++
+		}
+		return
+	}
+	if part.framed++; !v.hasRegistry(ctx) {
+		return
+	}
+	one := sampledID{id, sure}
+	switch {
+	case part.isKey && (id > largeID || mayBeNumbers(b)):
+		one.evidence = doubtfulKey
+	case !part.isKey && (id > largeID || len(b) == numberBytes):
+		one.evidence = doubtfulValue
+	}
+	isListed := v.registries.subjectsOf[id] != nil
+	misfit := isListed && part.found[omitMisfit] == "" && v.decoder.rejects(id, payload{b[prefixBytes:], part.isKey})
+	if kind, named := v.registries.judge(p.Topic, one, misfit); named && part.found[kind] == "" {
+		part.found[kind] = fmt.Sprintf("%s (id %d in partition %d, offset %d)", p.Topic, id, p.Number, at)
+	}
+}
+
+// hasRegistry reports whether IDs can be judged.
+func (v *verifier) hasRegistry(ctx context.Context) bool {
+	if v.decoder == nil && v.unread == nil {
+		v.unread = v.readRegistry(ctx)
+	}
+	return v.unread == nil && !v.isGone
 }
 
 func (v *verifier) readRegistry(ctx context.Context) error {
-	if v.unread != nil {
-		return v.unread
-	}
-	c, err := readRegistry(ctx, v.env)
-	if v.unread = err; err != nil {
+	here := v.env.Target.Schemas
+	state, err := here.State(ctx)
+	if err != nil {
 		return err
 	}
-	here := v.env.Target.Schemas
+	c, err := readRegistry(ctx, v.env)
+	if err != nil {
+		return err
+	}
 	if v.registries = registriesOf(c); !v.registries.copied {
 		v.registries.addOwnIDs(ctx, here)
 	}
-	v.decoder, v.isFresh = &decoder{languages: here.Languages(), content: c}, true
+	v.decoder, v.isGone = &decoder{languages: here.Languages(), content: c}, c.Origin == "" && state.Origin != ""
 	return nil
-}
-
-// firstMisfit returns the offset of the first record whose key or value has an ID, and does not fit its schema; or else that of the batch.
-func (v *verifier) firstMisfit(b record.Batch, one sampledID) (_ record.Offset, found bool) {
-	var reader record.Reader
-	if v.registries.subjectsOf[one.id] == nil || reader.Open(b, maxBatchBytes) != nil {
-		return b.BaseOffset(), false
-	}
-	rejects := func(framed []byte, isKey bool) bool {
-		id, ok := schemaID(framed)
-		return ok && id == one.id && v.decoder.rejects(id, payload{framed[prefixBytes:], isKey})
-	}
-	for r := new(record.Record); reader.Next(r); {
-		if one.evidence != doubtfulValue && rejects(r.Key, true) || one.evidence != doubtfulKey && rejects(r.Value, false) {
-			return r.Offset, true
-		}
-	}
-	return b.BaseOffset(), false
 }

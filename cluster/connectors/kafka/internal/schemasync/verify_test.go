@@ -13,12 +13,15 @@ func TestVerifyReadsAllRecords(t *testing.T) {
 	w := newWorld(t)
 	w.host(&hosted{}).add("orders-value", 1, 1, "1")
 	orders := w.Mirror("orders", 1, nil)
-	w.Mirror("text", 1, nil)
-	w.Produce("text", 0, "plain")
+	text := w.Mirror("text", 1, nil)
+	for _, value := range [][]byte{[]byte("plain"), framed(77), []byte("plain")} { // one looks like an ID by chance
+		w.produceValue(text, value)
+	}
 	details := func() string {
 		verified := []mirror.VerifiedTopic{{Name: "orders"}, {Name: "text"}, {Name: "absent"}}
 		Verify(t.Context(), w.env(0, 1), verified)
 		w.is(len(verified[1].Details)+len(verified[2].Details), 0)
+		w.is(verified[0].SchemaDoubts, verified[0].Details != nil)
 		return strings.Join(verified[0].Details, "\n")
 	}
 	w.produce(orders, 1)
@@ -28,7 +31,7 @@ func TestVerifyReadsAllRecords(t *testing.T) {
 	for range 2 * tailOffsets {
 		w.produce(orders, 1)
 	}
-	w.is(hasAll(details(), "do not fit", "orders (id 1 in partition 0, from offset 1)", "orders (id 9 in partition 0, from offset 2)"), true)
+	w.is(hasAll(details(), "do not fit", "orders (id 1 in partition 0, offset 1)", "orders (id 9 in partition 0, offset 2)"), true)
 	w.config[keyUnchecked] = "orders"
 	w.is(details(), "")
 }
