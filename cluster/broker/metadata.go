@@ -71,6 +71,13 @@ func (t Topic) GrowthOf(p record.Partition) placement.Growth {
 	return placement.GrowthOf(t.Ends, p, len(t.Partitions))
 }
 
+// EarlierCounts is placement.EarlierCounts.
+//
+// Unstable: it is for the gateways and for SQL.
+func (t Topic) EarlierCounts() []int32 {
+	return placement.EarlierCounts(t.GrownFrom, t.Partitions, t.NodesEver)
+}
+
 // Catalog serves the requests that need only the metadata table. It is safe for concurrent use.
 type Catalog struct {
 	self  record.MemberID

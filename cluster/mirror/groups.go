@@ -27,6 +27,7 @@ type Group struct {
 	Name       string
 	Share      bool // it is a share group, and its offsets are start offsets
 	HasMembers bool
+	Joined     bool // it has members, or has had some
 	Reserved   bool // it belongs to an application or a sink connector of the Target
 	// OnlyMembersCommit means that members have committed, and nobody else. It is false if the coordinator has restarted since.
 	OnlyMembersCommit bool

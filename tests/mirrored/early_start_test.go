@@ -116,7 +116,9 @@ func TestLateGroupWithMembers(t *testing.T) {
 	here.follow(there)
 	orders := client.TopicPartition{Topic: "orders"}
 	for _, group := range []string{"orderly", "shared"} {
-		there.commit(group, orders, 1)
+		member := there.kafka(kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+		there.ok(member.CommitRecords(there.ctx, member.PollRecords(there.ctx, 1).Records()...))
+		member.Close()
 		clustertest.Await(t, "the copy of "+group, func() bool { return here.offsets(group) == there.offsets(group) })
 	}
 	here.ok(here.Connect().Pause(here.ctx, operator, "old"))

@@ -114,3 +114,19 @@ func TestCopyKnowsEarlierCounts(t *testing.T) {
 		s.has(s.rowsOfT(), `[["1" "old"]]`, "a deleted row returns once compaction has removed its tombstone")
 	}
 }
+
+// Goal: a grown stream is named with its offsets, and only while it has records from before the growth. Method: those are deleted there.
+func TestGrownStreamIsNamedForAWhile(t *testing.T) {
+	there, here := sqlSite(t), sqlSite(t)
+	there.ok(there.sql(declareOrders))
+	there.order(1, 2, 3)
+	there.addPartitions("orders")
+	here.follow(there)
+	clustertest.Await(t, "it is named", func() bool { return strings.Contains(here.problems(), "read up to PARTITION=OFFSET ") })
+	admin := kadm.NewClient(there.kafka())
+	ends, err := admin.ListEndOffsets(there.ctx, "orders")
+	there.ok(err)
+	deleted, err := admin.DeleteRecords(there.ctx, ends.Offsets())
+	there.ok(err, deleted.Error())
+	clustertest.Await(t, "it is no longer named", func() bool { return here.problems() == "[]" })
+}

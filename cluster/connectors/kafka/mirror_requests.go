@@ -79,7 +79,7 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) ([]str
 	ctx, cancel := context.WithTimeout(ctx, cutover.ForcedTimeout+cutover.LastLookTime)
 	defer cancel()
 	defer m.connectBriefly(ctx, env)()
-	unwatched, groupsErr := metasync.Unwatched(ctx, env, true) // first, since a silent cluster takes all the time
+	unwatched, groupsErr := metasync.Unwatched(ctx, env, metasync.Removing) // first, since a silent cluster takes all the time
 	warnings, err := cutover.LastLook(ctx, env)
 	warnings = slices.Concat(warnings, unwatched)
 	redactAll(warnings)
@@ -88,15 +88,15 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) ([]str
 
 // Unwatched implements mirror.Operator.
 func (m *mirrorTask) Unwatched(ctx context.Context, stored connect.Resume) ([]string, error) {
-	removed := len(m.task.Config) == 0
-	if removed { // the stored marks say what was selected
-		m.task.Config = connect.Config{"source.topics.regex": ".*", "groups.regex": ".*"}
+	stage := metasync.Idle
+	if len(m.task.Config) == 0 { // the stored marks say what was selected
+		stage, m.task.Config = metasync.Removed, connect.Config{"source.topics.regex": ".*", "groups.regex": ".*"}
 	}
 	env, err := m.env(stored)
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := metasync.Unwatched(ctx, env, removed)
+	warnings, err := metasync.Unwatched(ctx, env, stage)
 	redactAll(warnings)
 	return warnings, redacted(err)
 }

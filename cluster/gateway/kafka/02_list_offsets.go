@@ -87,8 +87,13 @@ func (c *conn) withGrowth(k *call, req *kmsg.ListOffsetsRequest, r *kmsg.ListOff
 	if !isAsked {
 		return r
 	}
-	for _, listed := range r.Topics {
+	for at := range r.Topics {
+		listed := &r.Topics[at]
 		t, _ := c.s.port.Topic(k.who, broker.TopicRef{Name: listed.Topic}) // its partitions have the error
+		if counts := t.EarlierCounts(); len(counts) > 0 {
+			value, _ := binary.Append(nil, binary.BigEndian, counts) // it takes any slice of int32
+			listed.UnknownTags.Set(jobreport.GrowthTag, value)
+		}
 		for i := range listed.Partitions {
 			p := &listed.Partitions[i]
 			if g := t.GrowthOf(record.Partition(p.Partition)); g.To > 0 {

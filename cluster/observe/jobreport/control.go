@@ -18,7 +18,7 @@ import (
 const ControlTag = Tag + 1
 
 // GrowthTag is the empty tagged field of a ListOffsets request that asks for placement.Growth. A partition of the response has that as a
-// big-endian int64, two int32, and an int64 and an int32 for each growth.
+// big-endian int64, two int32, and an int64 and an int32 for each growth. A topic has its earlier partition counts as int32.
 const GrowthTag = Tag + 2
 
 // The timing and the limits of the control connection.

@@ -70,7 +70,7 @@ func (m mirrorGroups) describe(ctx context.Context, g *mirror.Group, summary *gr
 	if summary == nil {
 		return nil
 	}
-	g.OnlyMembersCommit = summary.OnlyMembersCommit
+	g.Joined, g.OnlyMembersCommit = summary.Members > 0 || summary.ProtocolType != "", summary.OnlyMembersCommit
 	if g.Share, g.HasMembers = summary.Kind == group.KindShare, summary.Members > 0; g.Share {
 		g.Offsets, err = m.startOffsets(ctx, g.Name)
 		return err

@@ -81,7 +81,7 @@ func (k *sink) reorderWarnings() (all []string) {
 		}
 		if k.isRecent(p.reordered) {
 			all = append(all, fmt.Sprintf("topic %s got more partitions before or during an upgrade, while one had no leader, "+
-				"or while a producer kept the former count, so the sink "+
+				"in a cluster that it was mirrored from, or while a producer kept the former count, so the sink "+
 				"may have delivered a key's earlier records after its later ones: once it has caught up, write the current record of each key "+
 				"that has changed since then again. This warning ends an hour after the last such record", p.topic.Name))
 		}

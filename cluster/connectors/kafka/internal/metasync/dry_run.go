@@ -37,8 +37,8 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 		}
 	}
 	for name, g := range p.readGrowths(ctx, names, p.checksGrowth()) {
-		if g.HadRecords {
-			p.issues.add(growthIssue(strings.Contains(settings[name].values[config.KeyCleanupPolicy].value, "compact")), name)
+		if isCompacted := strings.Contains(settings[name].values[config.KeyCleanupPolicy].value, "compact"); mayReorder(g, isCompacted) {
+			p.issues.add(growthIssue(isCompacted, g.Ends, endGrowthWarning), name)
 		}
 	}
 	planned := p.measure(ctx, names)

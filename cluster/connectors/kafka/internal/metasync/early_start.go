@@ -8,6 +8,7 @@ package metasync
 //	it has committed one                                         orders    it has moved
 //	it has committed one                                         nothing   a warning, until its offsets are copied again
 //
+// Each of those warnings stores the topic as early, so that it outlasts the other cluster and the promotion.
 // That is stored after the copy, so a crash can cause a needless warning, and hides none.
 //
 // A consumer without membership is in use only from its first commit on, and the copy may fall between its start and that commit. The
@@ -44,6 +45,8 @@ func topicMark(id record.TopicID) string { return digest(string(id[:]))[:8] }
 // earlyPrefix precedes the topicMark of a topic in which a consumer has found no offset.
 const earlyPrefix = "!"
 
+func isEarlyMark(mark string) bool { return strings.HasPrefix(mark, earlyPrefix) }
+
 type topicMarks map[string]bool
 
 func groupKey(name string) string { return prefixGroup + digest(name) }
@@ -74,9 +77,14 @@ func (g *groupPass) checkStart(here mirror.Group, c comparison) {
 		}
 		if !marks[mark] && !here.Reserved {
 			g.warnOfStart(startedEarly, here.Name, mark)
+			if !here.Share {
+				marks[earlyPrefix+mark] = true
+			}
 		}
 	}
-	g.copiedTopics[here.Name] = marks
+	if g.copiedTopics[here.Name] = marks; slices.ContainsFunc(slices.Collect(maps.Keys(marks)), isEarlyMark) {
+		g.lateGroup(here.Name).originals = c.used
+	}
 	g.checkEarlyOffsets(here, c.used)
 }
 
@@ -89,6 +97,9 @@ func (g *groupPass) checkEarlyOffsets(here mirror.Group, used map[partition]reco
 		if hasOffsets[mark] = true; followed && o.Early && (o.Copied || isUsed) {
 			marks[earlyPrefix+mark] = true
 		}
+	}
+	for p := range used { // its members may have yet to commit
+		hasOffsets[g.marks[p.topic]] = true
 	}
 	for stored := range marks {
 		switch mark, isEarly := strings.CutPrefix(stored, earlyPrefix); {

@@ -61,14 +61,16 @@ func (p *pass) finish(ctx context.Context) error {
 	if err := p.copyTopics(ctx); err != nil || len(p.followed) == 0 {
 		return err
 	}
+	if _, err := (&groupPass{pass: p, final: true}).run(ctx); err != nil { // first, since a forced promotion has little time
+		return err
+	}
 	asked := map[record.TopicID]int{}
 	if err := p.rememberGrowths(ctx, asked); err != nil {
 		return err
 	}
 	p.nameUnanswered(ctx, asked)
-	p.nameGrowths(slices.Collect(maps.Values(p.followed)))
-	_, err := (&groupPass{pass: p, final: true}).run(ctx)
-	return err
+	p.nameGrowths(ctx, slices.Collect(maps.Values(p.followed)), endGrowthWarning)
+	return nil
 }
 
 func joinFirst(lines []string) string {

@@ -77,7 +77,8 @@ func compare(there sourceGroup, here mirror.Group, renew bool) comparison {
 			o.Offset = -1
 		}
 		if here.HasMembers || here.Reserved || shareIsUsed || exists && !o.Copied {
-			c.used[p], c.further = wanted.offset, c.further || wanted.offset > max(o.Offset, 0)
+			beginsByReset := !exists && !here.Reserved && !there.share // it may skip records as well as repeat them; see early_start.go
+			c.used[p], c.further = wanted.offset, c.further || wanted.offset > max(o.Offset, 0) && !beginsByReset
 			continue
 		}
 		if strings.HasPrefix(wanted.metadata, sinkNote) {

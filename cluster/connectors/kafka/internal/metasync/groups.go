@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -26,6 +27,8 @@ const (
 const (
 	excludeGroup = "leave the group out with `millstream mirror alter NAME --exclude-groups RE`"
 	copyAgain    = "if it was only tried here, stop its consumers and run `millstream group delete GROUP`, and its offsets are copied again"
+	// resetAfterPromotion takes the place of copyAgain when nothing will be copied any more.
+	resetAfterPromotion = "if it was only tried here, stop its consumers, and give it those offsets with `millstream group reset`"
 )
 
 var (
@@ -251,6 +254,9 @@ func (g *groupPass) watch(here mirror.Group, c comparison) {
 	case c.further:
 		i := furtherThere
 		i.quiet = here.HasMembers // it has just moved, and is about to pass those offsets
+		if g.final {
+			i.remedy = strings.Replace(i.remedy, copyAgain, resetAfterPromotion, 1)
+		}
 		g.issues.add(i, here.Name)
 	}
 }

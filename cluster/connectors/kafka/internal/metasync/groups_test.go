@@ -83,6 +83,7 @@ func TestGroupOfATrimmedTopic(t *testing.T) {
 func TestMovedGroup(t *testing.T) {
 	w := newGroupWorld(t)
 	w.fill("a", 20, 20)
+	w.joinThere("g")
 	w.commit("g", "a", 5, "")
 	w.refresh()
 	w.commit("g", "a", 7, "") // the last commit before the move
@@ -127,6 +128,7 @@ func TestMovedGroup(t *testing.T) {
 func TestEarlyStart(t *testing.T) {
 	w := newGroupWorld(t)
 	w.fill("a", 20, 20)
+	w.joinThere("orderly")
 	w.commit("orderly", "a", 5, "")
 	w.refresh()
 	w.commit("early", "a", 5, "")
@@ -157,6 +159,10 @@ func TestEarlyStart(t *testing.T) {
 
 	_, err = w.Admin.DeleteGroup(t.Context(), "orderly")
 	w.must(err)
+	w.refresh()
+	w.warns("group orderly: it has committed", backToFive)
+	w.Advance(lateShown)
+	w.refresh()
 	w.refresh()
 	w.healthy()
 	w.equal("the groups that are remembered", len(w.part.memory.keys(prefixGroup)), "1")

@@ -6,8 +6,9 @@ package metasync
 //	partition 0 has key 2 = "old", and the topic grows
 //	partition 1 gets key 2 = "new" with an earlier timestamp     the original's row is "new", and the copy's is "old"
 //
-// Applications and sinks do not wait for the earlier records either. So each topic with such a growth is named. That is stored, because it
-// matters most when the other cluster is lost. A new copy also gets the earlier partition counts, by which its readers warn.
+// Applications and sinks do not wait for the earlier records either. So each topic with such a growth is named, a stream only while it has
+// such records. That is stored, because it matters most when the other cluster is lost.
+// A new copy also gets the earlier partition counts, by which its readers warn.
 
 import (
 	"context"
@@ -28,21 +29,25 @@ var unorderedGrowth = issue{
 		"For a key that has moved, SQL and sinks here may take an older record for the newest, although `verify` finds all records equal",
 	remedy: "save the table with a SELECT in the other cluster, or get its rows from their producer. After the promotion, run a SELECT of " +
 		"it here; if that warns of a guess, wait a minute, write the saved rows again, and delete the others. An UPDATE from the rows here " +
-		"would make stale ones permanent" + endGrowthWarning,
+		"would make stale ones permanent",
 }
 
-var unorderedStream = issue{
-	kind: kindTopic, what: "it has gained partitions in the other cluster, and a copy lacks the record of which records came before that. " +
-		"Applications, queries and sinks that read across that growth here may get a key's later records before its earlier ones",
-	remedy: "let them read past the growth in the other cluster before they move, or start them here after it" + endGrowthWarning,
-}
-
-// growthIssue is for a topic that has grown.
-func growthIssue(isCompacted bool) issue {
-	if isCompacted {
-		return unorderedGrowth
+// growthIssue is for a topic whose partitions had some ends when it last grew. ending is endGrowthWarning, or empty.
+func growthIssue(isCompacted bool, ends copies, ending string) issue {
+	i := unorderedGrowth
+	if !isCompacted {
+		where := "PARTITION=OFFSET " + ends.String()
+		if len(ends) == 0 || len(ends) > copiesInWarning {
+			where = "the time of the growth"
+		}
+		i = issue{
+			kind: kindTopic, what: "it has gained partitions in the other cluster, and a copy lacks the record of which records came before " +
+				"that. Applications, queries and sinks that read across that growth here may get a key's later records before its earlier ones",
+			remedy: "let them read up to " + where + " in the other cluster before they move, or start them here from there on",
+		}
 	}
-	return unorderedStream
+	i.remedy += ending
+	return i
 }
 
 // endGrowthWarning does not apply to a removed mirror.
@@ -52,7 +57,8 @@ const endGrowthWarning = ". Then, or if nobody needs that order, end this warnin
 var unknownGrowth = issue{
 	kind: kindTopic, what: "the other cluster has not said in time whether it has gained partitions. If it has, SQL and sinks here may take " +
 		"an older record of a key for the newest",
-	remedy: "if it has, compare a SELECT of its table in both clusters, and write the rows that differ again here",
+	remedy: "if it has, and is a table, compare a SELECT of it in both clusters, and write the rows that differ again here; let the " +
+		"readers of a stream pass the growth before they move",
 }
 
 func grownKey(id record.TopicID) string { return prefixGrown + topicMark(id) }
@@ -86,10 +92,13 @@ func (p *pass) addEarlierCounts(ctx context.Context, missing []mirror.NewTopic) 
 	}
 	growths := p.readGrowths(ctx, names, func(string) bool { return true })
 	for i, t := range missing {
-		if g := growths[t.Name]; g.HadRecords {
-			missing[i].GrownFrom = g.From
-		}
+		missing[i].GrownFrom = growths[t.Name].From
 	}
+}
+
+// mayReorder reports whether a growth matters to the readers of a copy.
+func mayReorder(g site.Growth, isCompacted bool) bool {
+	return g.HasEarlier || isCompacted && len(g.Ends) > 0
 }
 
 // rememberGrowths follows copyTopics. It asks about a topic once for each number of partitions, which it notes in asked.
@@ -104,9 +113,9 @@ func (p *pass) rememberGrowths(ctx context.Context, asked map[record.TopicID]int
 	maps.DeleteFunc(asked, func(id record.TopicID, _ int) bool { return !exists[id] })
 	notes := map[string]string{}
 	for name, g := range p.readGrowths(ctx, due, p.checksGrowth()) {
-		id := p.followed[name].ID
-		if asked[id] = len(p.there[name].Partitions); g.HadRecords {
-			notes[grownKey(id)] = "grown"
+		t := p.followed[name]
+		if asked[t.ID] = len(p.there[name].Partitions); mayReorder(g, t.Compacted) {
+			notes[grownKey(t.ID)] = "grown " + copies(g.Ends).String()
 		}
 	}
 	return p.memory.set(ctx, notes)
@@ -131,20 +140,38 @@ func (p *pass) nameUnanswered(ctx context.Context, asked map[record.TopicID]int)
 }
 
 // nameGrowths adds an issue for those of some topics that are remembered as grown, and returns their keys. It needs no other cluster.
-func (p *pass) nameGrowths(topics []mirror.Topic) (named map[string]bool) {
+func (p *pass) nameGrowths(ctx context.Context, topics []mirror.Topic, ending string) (named map[string]bool) {
 	checks, named := p.checksGrowth(), map[string]bool{}
 	for _, t := range topics {
-		if key := grownKey(t.ID); p.memory.has(key) && checks(t.Name) {
+		key := grownKey(t.ID)
+		if !p.memory.has(key) || !checks(t.Name) {
+			continue
+		}
+		if ends := parseCopies(p.memory.note(key)); t.Compacted || p.mayHaveRecordsBefore(ctx, t, ends) {
 			named[key] = true
-			p.issues.add(growthIssue(t.Compacted), t.Name)
+			p.issues.add(growthIssue(t.Compacted, ends, ending), t.Name)
 		}
 	}
 	return named
 }
 
-// growthWarnings concerns all topics of the mirror, also the promoted ones. It forgets those that are deleted or unchecked.
-func growthWarnings(ctx context.Context, env *site.Env, m *memory) ([]string, error) {
+// mayHaveRecordsBefore reports whether some partition of a copy starts before its end at a growth, or cannot be read.
+func (p *pass) mayHaveRecordsBefore(ctx context.Context, t mirror.Topic, ends copies) bool {
+	var parts []mirror.Partition
+	for n := range ends {
+		parts = append(parts, t.Partition(int(n)))
+	}
+	for i, has := range p.env.Target.Logs.Ranges(ctx, parts) {
+		if has.Err != nil || has.Start < ends[parts[i].Number] {
+			return true
+		}
+	}
+	return len(ends) == 0
+}
+
+// growthWarnings concerns all topics of the mirror, also the promoted ones. It forgets those that it does not name.
+func growthWarnings(ctx context.Context, env *site.Env, m *memory, ending string) ([]string, error) {
 	p := newPass(env, m, nil)
-	named := p.nameGrowths(env.Target.Logs.Topics())
+	named := p.nameGrowths(ctx, env.Target.Logs.Topics(), ending)
 	return p.lines(everyIssue), m.keepOnly(ctx, prefixGrown, func(key string) bool { return named[key] })
 }

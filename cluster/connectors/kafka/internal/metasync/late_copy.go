@@ -5,7 +5,7 @@ package metasync
 //
 //	the log here ends at 20, and the group's first copy is 5     the topic is stored as late
 //	the group reaches 20 there                                   no longer late: an early consumer would only repeat records
-//	members commit here, and nobody else has                     no longer late: they have continued at the copy
+//	members commit here, and nobody else has                     no longer late, unless nobody has ever joined it there
 //	anybody else commits here while it is late                   a warning for an hour
 //	it is late at the promotion, and nobody joins it there       the promotion names it, and late_watch.go takes over
 //
@@ -42,9 +42,11 @@ var copiedLate = issue{
 // lateGroup is what is known of a group's late topics beyond their marks.
 type lateGroup struct {
 	ends      map[partition]record.Offset // of the logs here at the first copy
+	originals map[partition]record.Offset // its offsets in the other cluster that an early start keeps from being copied
 	committed time.Time                   // when it was last seen to begin committing in one
 	used      topicMarks                  // those in which it has committed
 	unknown   topicMarks                  // the stored marks when this began; ends lacks their partitions
+	simple    bool                        // nobody has ever joined it in the other cluster
 }
 
 func (g *groupPass) lateGroup(name string) *lateGroup {
@@ -63,7 +65,8 @@ func (g *groupPass) noteLate(d dueGroup, copied []mirror.OffsetCopy, ranges map[
 	for _, o := range copied {
 		p := partition{o.Topic, o.Number}
 		if end := ranges[p].here.end; o.Seen < 0 && o.Offset < end && !d.share {
-			g.lateGroup(d.name).ends[p] = end
+			l := g.lateGroup(d.name)
+			l.ends[p], l.simple = end, d.simple
 			g.copiedTopics[d.name][latePrefix+topicMark(o.ID)] = true
 			if g.final && d.simple {
 				g.warnOfStart(copiedLate, d.name, topicMark(o.ID))
@@ -81,6 +84,7 @@ func (g *groupPass) checkLate(ctx context.Context, there sourceGroup, here mirro
 			continue
 		}
 		l, now := g.lateGroup(here.Name), g.env.Task.Now()
+		l.simple = there.simple
 		isOwn := func(o mirror.GroupOffset) bool { return !o.Copied && g.marks[o.Topic] == mark }
 		if !l.used[mark] && slices.ContainsFunc(here.Offsets, isOwn) {
 			l.used[mark], l.committed = true, now
@@ -91,12 +95,13 @@ func (g *groupPass) checkLate(ctx context.Context, there sourceGroup, here mirro
 		}
 		isOver := l.used[mark] && now.Sub(l.committed) >= lateShown
 		isHarmless := !l.used[mark] && !l.unknown[stored] && g.hasPassed(there, mark, l.ends)
+		membersContinue := here.OnlyMembersCommit && l.used[mark] && !l.simple
 		switch {
 		case len(here.Offsets) == 0: // it was deleted, and is about to be copied again
 			delete(marks, stored)
 			delete(l.used, mark)
 			delete(l.unknown, stored)
-		case here.OnlyMembersCommit && l.used[mark] || here.Reserved || isOver || isHarmless:
+		case membersContinue || here.Reserved || isOver || isHarmless:
 			delete(marks, stored)
 		case marks[earlyPrefix+mark]: // it has the graver warning
 		case l.used[mark] || g.final && there.simple:
@@ -164,18 +169,17 @@ func withReset(i issue, s suspect) issue {
 // nameStoredStarts is for a promotion without the other cluster. It repeats what the last refresh has stored of a group.
 func (g *groupPass) nameStoredStarts(here mirror.Group) {
 	marks := strings.Fields(g.memory.note(groupKey(here.Name)))
-	if len(marks) == 0 || here.Reserved {
+	if !slices.ContainsFunc(marks, isSuspicion) || here.Reserved {
 		return
 	}
-	for name, offsets := range offsetsByTopic(here) {
-		t, followed := g.followed[name]
+	offsets := offsetsByTopic(here)
+	for name, t := range g.followed {
 		mark := topicMark(t.ID)
-		s := suspect{topic: t, copies: parseCopies(g.memory.note(copiesKey(mark, here.Name)))}
-		switch s.observe(offsets); {
-		case !followed:
+		s := storedSuspect(t, g.memory.note(copiesKey(mark, here.Name)))
+		switch s.observe(offsets[name]); {
 		case slices.Contains(marks, earlyPrefix+mark):
 			g.issues.add(withReset(startedEarly, s), here.Name)
-		case slices.Contains(marks, latePrefix+mark) && (!here.OnlyMembersCommit || !s.used):
+		case slices.Contains(marks, latePrefix+mark) && len(offsets[name]) > 0 && !s.membersContinue(here):
 			g.issues.add(withReset(copiedLate, s), here.Name)
 		}
 	}

@@ -24,7 +24,8 @@ func TestLateCopy(t *testing.T) {
 			w.restart()
 			w.commit("g", "a", 20, "")
 		}, false},
-		"members commit":            {5, func(w *world) { w.here.group("g").OnlyMembersCommit = true }, false},
+		"members commit":            {5, func(w *world) { w.joinThere("g"); w.here.group("g").OnlyMembersCommit = true }, false},
+		"members commit only here":  {5, func(w *world) { w.here.group("g").OnlyMembersCommit = true }, true},
 		"a member joins and leaves": {5, (*world).joinAndLeave, true},
 		"the mark is not stored": {5, func(w *world) {
 			w.must(w.part.memory.set(w.t.Context(), map[string]string{groupKey("g"): ""}))
@@ -89,6 +90,7 @@ func TestLateCopyWithoutTheSource(t *testing.T) {
 
 // joinAndLeave has a member of the group g commit in another topic, before a consumer without membership does.
 func (w *world) joinAndLeave() {
+	w.joinThere("g")
 	g := w.here.group("g")
 	g.HasMembers, g.OnlyMembersCommit = true, true
 	w.refresh()

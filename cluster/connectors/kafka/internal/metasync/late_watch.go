@@ -10,11 +10,13 @@ package metasync
 //	it is seen at or below offset 5                    the mark ends
 //	no task runs before that commit                    the status and the removal name the group; see unwatched.go
 //
-// A promotion cannot store a mark for a first copy that it makes itself. So the first look after it reviews all groups here, and marks
-// those with an offset that no refresh has recorded. If a commit has replaced that offset already, only the other cluster can tell the
-// group from a new one. If that does not respond, the group is marked without copies, and its warning says that nobody can tell.
-// The task then asks again about the marked groups for reviewRetries. A request cannot store that it has reviewed, so it doubts such
-// commits until a task has run, or the mirror is removed.
+// A group may also have no mark, although it has offsets in the other cluster: a promotion cannot store one, and a group that appears
+// there afterwards is never copied. So each look reviews the groups that have offsets of a promoted topic here, and no recorded copy.
+// If the group has committed, only the other cluster can tell it from a new one, and so is asked.
+//
+// The first review after the promotion must have a response. Without one, a group that has had no members is marked without copies:
+// nobody can tell. The task then repeats it for reviewRetries. A request cannot store that it has reviewed, so it doubts such commits
+// until a task has run, or the mirror is removed.
 
 import (
 	"cmp"
@@ -36,14 +38,17 @@ const reviewTimeout = 3 * time.Second
 // reviewRetries is for how long a review is repeated while the other cluster does not respond.
 const reviewRetries = 5 * time.Minute
 
-// reviewKey exists from a topic's promotion until its groups have been reviewed.
+// The notes of a reviewKey, before and after the first review.
+const reviewDue, reviewDone = "due", "done"
+
+// reviewKey exists from a topic's promotion on, unless the mirror was added after that.
 func reviewKey(mark string) string { return prefixLate + mark }
 
 // copiesKey has the last copied offsets of a marked group in one topic.
 func copiesKey(mark, group string) string { return prefixLate + mark + "/" + digest(group) }
 
 func isSuspicion(mark string) bool {
-	return strings.HasPrefix(mark, latePrefix) || strings.HasPrefix(mark, earlyPrefix)
+	return strings.HasPrefix(mark, latePrefix) || isEarlyMark(mark)
 }
 
 // hasSuspicion reports whether the note of a group has an early start or a late copy.
@@ -60,13 +65,16 @@ type lateWatch struct {
 	// committed has the time at which each copiesKey was first seen with a commit, and each reviewKey first went unanswered. It
 	// outlasts the look.
 	committed map[string]time.Time
+	// removed means that the mirror is. Its removal has named the doubtful commits, and each new group would be named for ever.
+	removed bool
 
 	issues    issues
 	undecided issues // of the marked groups that have not committed
 
 	byName     map[string]mirror.Topic
 	marks      map[string]string // the topicMark of each topic
-	unreviewed map[string]bool   // by topic
+	unreviewed map[string]bool   // by topic: its first review is due
+	reviewsAll bool              // some topic gets a review
 	unanswered bool              // the other cluster has failed, and is not asked again
 	notes      map[string]string // to store
 	kept       map[string]bool   // the copiesKeys that are still needed
@@ -79,9 +87,10 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 	watched := topicMarks{}
 	for _, t := range w.topics {
 		mark := topicMark(t.ID)
-		if w.byName[t.Name], w.marks[t.Name], watched[mark] = t, mark, true; !t.Mirrored() && w.memory.has(reviewKey(mark)) {
+		if w.byName[t.Name], w.marks[t.Name], watched[mark] = t, mark, true; !t.Mirrored() && w.memory.note(reviewKey(mark)) == reviewDue {
 			w.unreviewed[t.Name] = true
 		}
+		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.getsLaterReviews(t)
 	}
 	marked := map[string]bool{}
 	for _, key := range w.memory.keys(prefixGroup) {
@@ -89,28 +98,36 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 			marked[key] = true
 		}
 	}
-	if len(marked)+len(w.unreviewed) > 0 {
+	if len(marked) > 0 || w.reviewsAll {
 		unread = w.readGroups(ctx, marked)
+	}
+	if unread == nil {
+		w.endReviews()
 	}
 	if err := w.memory.set(ctx, w.notes); err != nil || unread != nil {
 		return unread, err
 	}
-	w.keepUnanswered()
 	return nil, w.memory.keepOnly(ctx, prefixLate, func(key string) bool {
-		mark, _, _ := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
-		return !watched[mark] || w.kept[key]
+		mark, _, isCopies := strings.Cut(strings.TrimPrefix(key, prefixLate), "/")
+		return !watched[mark] || !isCopies || w.kept[key]
 	})
 }
 
-// keepUnanswered keeps the reviews that are to be repeated.
-func (w *lateWatch) keepUnanswered() {
+// getsLaterReviews is false for a reversed topic, whose way back commits the groups of this cluster in the other one.
+func (w *lateWatch) getsLaterReviews(t mirror.Topic) bool {
+	return w.env.Source != nil && t.Promotion != nil && !t.Promotion.Reverse && w.memory.has(reviewKey(w.marks[t.Name]))
+}
+
+// endReviews leaves only those first reviews due that are to be repeated.
+func (w *lateWatch) endReviews() {
 	now := w.env.Task.Now()
 	for name := range w.unreviewed {
 		key := reviewKey(w.marks[name])
 		if w.committed[key].IsZero() {
 			w.committed[key] = now
 		}
-		if w.kept[key] = w.unanswered && now.Sub(w.committed[key]) < reviewRetries; !w.kept[key] {
+		if !w.unanswered || now.Sub(w.committed[key]) >= reviewRetries {
+			w.notes[key] = reviewDone
 			delete(w.committed, key)
 		}
 	}
@@ -118,18 +135,18 @@ func (w *lateWatch) keepUnanswered() {
 
 // review is that of one suspect. A repeated one marks no group, because those that have come since the first are new. It clears none
 // either: a group that the other cluster lacks by then may have been deleted there.
-func (w *lateWatch) review(s *suspect, offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
+func (w *lateWatch) review(s *suspect, here mirror.Group, offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
 	isRepeated := !w.committed[reviewKey(w.marks[s.topic.Name])].IsZero()
 	if isRepeated && !s.late {
 		return
 	}
-	s.review(offsets, recorded, there)
+	s.review(offsets, recorded, !here.Joined && !w.removed, there)
 }
 
 // readGroups looks at the groups whose groupKey is marked, or in a review at all.
 func (w *lateWatch) readGroups(ctx context.Context, marked map[string]bool) error {
 	names, unread := w.env.Target.Groups.List(ctx)
-	names = slices.DeleteFunc(names, func(name string) bool { return len(w.unreviewed) == 0 && !marked[groupKey(name)] })
+	names = slices.DeleteFunc(names, func(name string) bool { return !w.reviewsAll && !marked[groupKey(name)] })
 	for some := range slices.Chunk(names, groupsInStep) {
 		groups := w.env.Target.Groups.Describe(ctx, some)
 		there := w.readThere(ctx, groups)
@@ -172,16 +189,17 @@ func (w *lateWatch) storedMarks(group string) topicMarks {
 	return marks
 }
 
-// readThere returns the other cluster's offsets of the groups whose commits here may have replaced a copy that the promotion has made.
+// readThere returns the other cluster's offsets of the groups that have committed here, and whose copies may be unknown.
 func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[string]sourceGroup {
 	var asked []sourceGroup
 	for _, g := range groups {
 		marks := w.storedMarks(g.Name)
 		isReplaced := func(o mirror.GroupOffset) bool {
 			mark := w.marks[o.Topic]
-			return w.unreviewed[o.Topic] && !o.Copied && (o.Early || !marks[mark] || marks[latePrefix+mark])
+			isFirst := w.unreviewed[o.Topic] && !g.OnlyMembersCommit && (o.Early || !marks[mark] || marks[latePrefix+mark])
+			return !o.Copied && (isFirst || w.getsLaterReviews(w.byName[o.Topic]) && !marks[mark] && !marks[earlyPrefix+mark])
 		}
-		if !g.OnlyMembersCommit && !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
+		if !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
 			asked = append(asked, sourceGroup{name: g.Name, err: site.ErrOmitted})
 		}
 	}
@@ -203,23 +221,28 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 	before := maps.Clone(marks)
 	for _, t := range w.topics {
 		mark := w.marks[t.Name]
-		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && (!w.unreviewed[t.Name] || len(offsets[t.Name]) == 0) {
+		isReviewed := len(offsets[t.Name]) > 0 && (w.unreviewed[t.Name] || w.getsLaterReviews(t) && !marks[mark])
+		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && !isReviewed {
 			continue
 		}
 		key := copiesKey(mark, here.Name)
-		s := suspect{
-			topic: t, late: marks[latePrefix+mark], early: marks[earlyPrefix+mark], copies: parseCopies(w.memory.note(key)),
+		s := storedSuspect(t, w.memory.note(key))
+		s.late, s.early = marks[latePrefix+mark], marks[earlyPrefix+mark]
+		if l := w.late[here.Name]; l != nil {
+			s.learn(l)
 		}
 		if s.observe(offsets[t.Name]); w.unreviewed[t.Name] {
-			w.review(&s, offsets[t.Name], marks[mark], there)
+			w.review(&s, here, offsets[t.Name], marks[mark], there)
+		} else if isReviewed && !s.early {
+			s.reviewLater(there)
 		}
 		if s.late || s.early {
-			marks[mark] = marks[mark] || w.unreviewed[t.Name]
+			marks[mark] = marks[mark] || !t.Mirrored()
 			w.judge(here, key, &s)
 		}
 		if marks[latePrefix+mark], marks[earlyPrefix+mark] = s.late, s.early; s.late || s.early {
-			w.notes[key], w.kept[key] = s.copies.String(), true
-			if !s.used && len(offsets[t.Name]) > 0 && !isOfTasks(here) {
+			w.notes[key], w.kept[key] = s.note(), true
+			if !s.used && (len(offsets[t.Name]) > 0 || s.early && here.HasMembers) && !isOfTasks(here) {
 				w.undecided.add(s.undecided(), here.Name)
 			}
 		} else {
@@ -266,11 +289,14 @@ func (w *lateWatch) judge(here mirror.Group, key string, s *suspect) {
 	case here.Reserved || beginsAnew && !s.topic.Mirrored() || s.isBack() || isOver && !isReversed:
 		s.late, s.early = false, false
 	case beginsAnew:
-	case !s.early && (here.OnlyMembersCommit && s.used || s.isHarmless(ends)):
+	case !s.early && (s.membersContinue(here) || s.isHarmless(ends)):
 		s.late = false
 	case s.used && !isOver:
 		warning := s.warning()
-		if isTask := w.memory.store != nil; isTask {
+		isTask, seesReset := w.memory.store != nil, len(s.copies) > 0 && !s.lacksCopies()
+		if isTask && !seesReset {
+			warning.remedy += "; this warning ends when the mirror has run for an hour, even after that reset"
+		} else if isTask {
 			warning.remedy += "; this warning ends when the mirror sees that reset, or has run for an hour"
 		}
 		w.issues.add(warning, here.Name)
@@ -286,7 +312,7 @@ func promotedWatch(ctx context.Context, env *site.Env, m *memory) (*lateWatch, e
 			continue
 		}
 		if m.note(prefixTopic+t.Name) == noteSelected { // a mirror that is added after the promotion has copied no group
-			notes[reviewKey(topicMark(t.ID))] = "due"
+			notes[reviewKey(topicMark(t.ID))] = reviewDue
 		}
 		w.topics, notes[prefixTopic+t.Name] = append(w.topics, t), promotedNote(t.Origin.Topic)
 	}

@@ -164,6 +164,10 @@ func TestReviewWithoutTheSource(t *testing.T) {
 				w.unwatched(env, doubt)
 				w.Advance(lateShown)
 				w.unwatched(env, doubt)
+				named, err := Unwatched(t.Context(), env, Removed)
+				w.equal("after the removal", []any{named, err}, "[[] <nil>]")
+				w.here.group("g").Joined = true
+				w.unwatched(env)
 				return
 			}
 			lose(w)
@@ -201,7 +205,7 @@ func TestReviewIsRepeated(t *testing.T) {
 			} else {
 				w.warns("groups g, new: ", "cannot tell")
 			}
-			w.equal("a review is due", w.part.memory.has(reviewKey(topicMark(w.topic("a").ID))), "false")
+			w.equal("the review", w.part.memory.note(reviewKey(topicMark(w.topic("a").ID))), reviewDone)
 		})
 	}
 }
@@ -252,7 +256,7 @@ func TestResetEndsTheWarning(t *testing.T) {
 // unwatched wants one warning for each pattern, in order.
 func (w *world) unwatched(env *site.Env, patterns ...string) {
 	w.t.Helper()
-	warnings, err := Unwatched(w.t.Context(), env, false)
+	warnings, err := Unwatched(w.t.Context(), env, Idle)
 	w.must(err)
 	matches := func(warning, pattern string) bool { return regexp.MustCompile("^" + pattern).MatchString(warning) }
 	if !slices.EqualFunc(warnings, patterns, matches) {
@@ -280,7 +284,7 @@ func TestUnwatchedGroups(t *testing.T) {
 	w.equal("writes", w.here.writes-writes, "0")
 
 	w.here.denied = errInjected
-	_, err := Unwatched(t.Context(), env, false)
+	_, err := Unwatched(t.Context(), env, Idle)
 	w.equal("the error", err, uncheckedCommits(errInjected).Error())
 	w.refresh()
 	w.warns("whether consumers have skipped records is unknown")
@@ -320,4 +324,41 @@ func FuzzCopies(f *testing.F) {
 			t.Errorf("%q is not stable", note)
 		}
 	})
+}
+
+// Goal: members that start before their group is copied are named with its offset in the other cluster, whenever they start and commit.
+// Method: the group is at 5 there, and commits 20 here. The control is a group that the other cluster lacks.
+func TestMembersWithoutACopy(t *testing.T) {
+	join := func(w *world) { w.here.group("g").HasMembers = true; w.commit("g", "a", 5, "") }
+	for name, event := range map[string]func(*world){
+		"promoted": func(w *world) { join(w); w.refresh(); w.cutOver(mirror.Promotion{}); w.refresh() },
+		"the source is lost": func(w *world) {
+			join(w)
+			w.refresh()
+			w.loseSource()
+			named := fmt.Sprint(Doubts(w.t.Context(), w.request(), []mirror.Topic{w.topic("a")}))
+			w.equal("the forced promotion names it", strings.Contains(named, backToFive), "true")
+			w.cutOver(mirror.Promotion{Forced: true})
+			w.restart()
+		},
+		"paused until it has committed": func(w *world) { join(w); w.cutOver(mirror.Promotion{}) },
+		"paused until before that":      func(w *world) { join(w); w.cutOver(mirror.Promotion{}); w.refresh() },
+		"it appears afterwards":         func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); join(w) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			event(w)
+			w.commitHere()
+			w.here.set("new", mirror.GroupOffset{Topic: "a", Offset: 20})
+			w.here.group("new").Joined = true
+			w.refresh()
+			w.warns("group g: it has committed in topic a", backToFive)
+			w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 5})
+			w.refresh()
+			w.commitHere()
+			w.refresh()
+			w.healthy()
+		})
+	}
 }

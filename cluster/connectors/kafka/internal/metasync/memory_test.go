@@ -37,7 +37,7 @@ func TestStoredMarks(t *testing.T) {
 	w.here.set("unrecorded", mirror.GroupOffset{Topic: "a", Offset: 5, Copied: true})
 	w.unwatched(env, "group g: it has committed.*PARTITION=OFFSET of 0=5 1=7", "group unrecorded: it has yet to commit",
 		"topic a: it has gained partitions.*mirror alter")
-	removed, err := Unwatched(t.Context(), env, true)
+	removed, err := Unwatched(t.Context(), env, Removed)
 	w.must(err)
 	w.equal("the remedy of a removed mirror ends early", strings.HasSuffix(removed[2], "permanent"), "true")
 	env.Task.Config[site.KeyGrowthUnchecked] = "a"

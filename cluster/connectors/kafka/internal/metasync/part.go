@@ -174,7 +174,7 @@ func (r *refresher) watchPromoted(ctx context.Context) error {
 }
 
 func (r *refresher) publishGrowths(ctx context.Context) error {
-	warnings, err := growthWarnings(ctx, r.env, r.memory)
+	warnings, err := growthWarnings(ctx, r.env, r.memory, endGrowthWarning)
 	r.logNew(*r.grown.Swap(&warnings), warnings)
 	return err
 }
@@ -182,7 +182,7 @@ func (r *refresher) publishGrowths(ctx context.Context) error {
 // watchMirrored follows a group pass, which has already warned of groups that cannot be read.
 func (r *refresher) watchMirrored(ctx context.Context, g *groupPass) error {
 	w := lateWatch{env: r.env, memory: r.memory, topics: slices.Collect(maps.Values(g.followed)), examined: g.copiedTopics}
-	w.committed = r.committed
+	w.late, w.committed = g.after.late, r.committed
 	_, err := w.run(ctx)
 	maps.Copy(g.issues, w.issues)
 	return err

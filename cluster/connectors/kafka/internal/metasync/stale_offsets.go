@@ -114,7 +114,7 @@ func Doubts(ctx context.Context, env *site.Env, topics []mirror.Topic) []string 
 	for _, t := range topics {
 		g.followed[t.Name] = t
 	}
-	g.nameGrowths(topics)
+	g.nameGrowths(ctx, topics, endGrowthWarning)
 	g.strays(ctx, nil)
 	return limited(g.lines(everyIssue))
 }

@@ -35,6 +35,8 @@ func (w *world) blocks(env *site.Env, text string) {
 // group is excluded, and then its topic.
 func TestUnselectedCopies(t *testing.T) {
 	w := newCopiedWorld(t)
+	w.joinThere("g")
+	w.refresh()
 	env := w.env()
 	env.HasGroup = func(name string) bool { return name != "g" }
 	w.part = New(env).(*refresher)

@@ -42,8 +42,40 @@ type suspect struct {
 	topic       mirror.Topic
 	late, early bool // its marks
 	used        bool // it has committed here
+	simple      bool // members do not vouch for it, since nobody has ever joined it in the other cluster, or it may have had no copy
 	copies      copies
 	own         copies // what it has committed here
+}
+
+// noteSimple follows the copies in the note of a simple suspect.
+const noteSimple = " simple"
+
+func storedSuspect(t mirror.Topic, note string) suspect {
+	return suspect{topic: t, copies: parseCopies(note), simple: strings.HasSuffix(note, noteSimple)}
+}
+
+func (s *suspect) note() string {
+	if s.simple {
+		return s.copies.String() + noteSimple
+	}
+	return s.copies.String()
+}
+
+// membersContinue reports whether members have continued at the copies. Those of a simple group are not meant for members.
+func (s *suspect) membersContinue(here mirror.Group) bool {
+	return here.OnlyMembersCommit && s.used && !s.simple
+}
+
+// learn takes what the last refresh has seen in the other cluster.
+func (s *suspect) learn(l *lateGroup) {
+	if s.topic.Mirrored() {
+		s.simple = l.simple
+	}
+	for p, offset := range l.originals {
+		if _, isCopied := s.copies[p.number]; p.topic == s.topic.Name && !isCopied {
+			s.copies[p.number] = offset
+		}
+	}
 }
 
 // observe takes the group's offsets here.
@@ -75,8 +107,8 @@ func (s *suspect) lacksCopies() bool {
 }
 
 // review finds what the promotion may have copied. recorded means that a refresh has seen a copy in the topic. there is zero if the
-// other cluster was not asked.
-func (s *suspect) review(offsets []mirror.GroupOffset, recorded bool, there sourceGroup) {
+// other cluster was not asked. doubts means that a commit of which it cannot tell is suspect even without an early start.
+func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, there sourceGroup) {
 	for _, o := range offsets {
 		original, hasOriginal := there.offsets[partition{o.Topic, o.Partition}]
 		if hasOriginal && !o.Copied && s.isExact() {
@@ -84,8 +116,20 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded bool, there sour
 		}
 		if o.Copied || hasOriginal {
 			s.late, s.early = s.late || !recorded, s.early || o.Early
+			s.simple = s.simple || !recorded && !o.Copied // there may have been no copy for members to continue at
 		} else if there.err != nil {
-			s.late = s.late || !recorded || o.Early
+			s.late = s.late || !recorded && doubts || o.Early
+		}
+	}
+}
+
+// reviewLater finds a group that was never copied, and is further here than in the other cluster. Offsets beyond the cut are not its own
+// there: they are those of an earlier way back, or of records that are not here.
+func (s *suspect) reviewLater(there sourceGroup) {
+	for n, own := range s.own {
+		original, has := there.offsets[partition{s.topic.Name, n}]
+		if cut := s.topic.Promotion.Cut; has && int(n) < len(cut) && original.offset <= cut[n] {
+			s.copies[n], s.early = original.offset, s.early || own > original.offset
 		}
 	}
 }
@@ -129,8 +173,7 @@ func (s *suspect) isHarmless(ends map[partition]record.Offset) bool {
 
 // warning is for a suspect that has committed. The reset may have been made unseen, and a second one would repeat records.
 func (s *suspect) warning() issue {
-	what := "its offsets may have been first copied when later records were already here, so a consumer that does not join it, such as " +
-		"Flink, and was started here before that may have skipped records"
+	what := "a consumer, such as Flink, may have started here before its offsets were copied, and then may have skipped records"
 	harmless := "if you have reset it since, or its consumers were started from a checkpoint of the other cluster, or after `millstream " +
 		"group lag GROUP` showed the copied offsets"
 	switch {
@@ -149,6 +192,9 @@ func (s *suspect) warning() issue {
 
 // undecided is for a suspect that has not committed, while no task watches it.
 func (s *suspect) undecided() issue {
+	if s.early {
+		return withReset(startedEarly, *s)
+	}
 	return issue{
 		kind: kindGroup, what: "it has yet to commit in topic " + s.topic.Name + ", and may have been copied after later records; no task " +
 			"watches its first commit",
@@ -166,7 +212,7 @@ func (s *suspect) reset() string {
 	command := func(where, to string) string {
 		return fmt.Sprintf("run `millstream group reset GROUP --topic %s%s %s --execute`", s.topic.Name, where, to)
 	}
-	byTime := command("", "--to-time TIME") + " with a time before they stopped in the other cluster"
+	byTime := command("", "--to-time TIME") + " with a time before that of the oldest record that they had not read in the other cluster"
 	switch numbers := slices.Sorted(maps.Keys(s.copies)); {
 	case len(numbers) == 0 || s.lacksCopies() && len(numbers) > copiesInWarning:
 		return byTime

@@ -4,27 +4,36 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 )
 
+// Stage says why no task watches a mirror.
+type Stage int
+
+// A mirror that is Idle is paused, or cannot start. The settings of the others cannot be altered any more.
+const (
+	Idle Stage = iota
+	Removing
+	Removed
+)
+
 // Unwatched returns what the stored marks warn of, for a mirror that does not run or is about to be removed: late groups, also those that
 // have yet to commit, and grown topics. It stores nothing, and env.Source may be nil. With an error, some may be missing.
-// removed means that the mirror's settings cannot be altered any more.
-func Unwatched(ctx context.Context, env *site.Env, removed bool) ([]string, error) {
-	w, err := lookOnce(ctx, env, env.Target.Logs.Topics())
-	grown, _ := growthWarnings(ctx, env, w.memory) // only storing can fail
-	for i := 0; removed && i < len(grown); i++ {
-		grown[i] = strings.TrimSuffix(grown[i], newPass(env, w.memory, nil).withMirrorName(endGrowthWarning))
+func Unwatched(ctx context.Context, env *site.Env, stage Stage) ([]string, error) {
+	w, err := lookOnce(ctx, env, env.Target.Logs.Topics(), stage)
+	ending := ""
+	if stage == Idle {
+		ending = endGrowthWarning
 	}
+	grown, _ := growthWarnings(ctx, env, w.memory, ending) // only storing can fail
 	return slices.Concat(limited(w.issues.allLines()), limited(w.undecided.allLines()), grown), err
 }
 
 // ReturningGroups warns of the groups that may have skipped records in topics whose way back ends.
 func ReturningGroups(ctx context.Context, env *site.Env, reversed []mirror.Topic) (warnings []string) {
-	w, err := lookOnce(ctx, env, reversed)
+	w, err := lookOnce(ctx, env, reversed, Idle)
 	for _, line := range limited(w.issues.allLines()) {
 		warnings = append(warnings, line+". The way back has replaced its offsets in the other cluster, so make that reset there if it "+
 			"moves back")
@@ -35,11 +44,11 @@ func ReturningGroups(ctx context.Context, env *site.Env, reversed []mirror.Topic
 	return warnings
 }
 
-func lookOnce(ctx context.Context, env *site.Env, topics []mirror.Topic) (*lateWatch, error) {
+func lookOnce(ctx context.Context, env *site.Env, topics []mirror.Topic, stage Stage) (*lateWatch, error) {
 	m := newMemory(env)
 	m.store = nil
 	w, _ := promotedWatch(ctx, env, m) // only storing can fail
-	w.topics = topics
+	w.topics, w.removed = topics, stage == Removed
 	if unread, _ := w.run(ctx); unread != nil {
 		return w, uncheckedCommits(unread)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
@@ -174,6 +175,17 @@ func (w *world) commit(group, topic string, offset int64, metadata string) {
 	w.must(w.Admin.CommitAllOffsets(w.t.Context(), group, offsets))
 }
 
+// joinThere has a member join a group in the other cluster, and leave.
+func (w *world) joinThere(group string) {
+	w.t.Helper()
+	joined := make(chan struct{}, 1)
+	member, err := kgo.NewClient(kgo.SeedBrokers(w.Source.ListenAddrs()...), kgo.ConsumerGroup(group), kgo.ConsumeTopics("a"),
+		kgo.DisableAutoCommit(), kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { joined <- struct{}{} }))
+	w.must(err)
+	<-joined
+	member.Close()
+}
+
 func (w *world) fail(key kmsg.Key, err *kerr.Error, f kfake.Fault) *kfake.FaultHandle {
 	f.Keys, f.Err, f.Count = []kmsg.Key{key}, err, cmp.Or(f.Count, -1)
 	return w.Source.Fault(f)
@@ -240,7 +252,7 @@ func (c *localCluster) List(context.Context) ([]string, error) {
 func (c *localCluster) Describe(_ context.Context, names []string) (all []mirror.Group) {
 	for _, name := range names {
 		g := *c.group(name)
-		g.Offsets, g.Err = slices.Clone(g.Offsets), c.denied
+		g.Offsets, g.Err, g.Joined = slices.Clone(g.Offsets), c.denied, g.Joined || g.HasMembers
 		all = append(all, g)
 	}
 	return all

@@ -11,12 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Growth is what the other cluster has recorded of a topic's added partitions. Only Millstream records that.
 type Growth struct {
-	HadRecords bool    // when it got more
-	From       []int32 // its earlier partition counts, ascending
+	Ends       map[record.Partition]record.Offset // of the partitions that had records when it last got more
+	HasEarlier bool                               // some of those records are left
+	From       []int32                            // its earlier partition counts, ascending; also those without recorded ends
 }
 
 // Growths returns the Growth of topics by name. A topic is absent if its leader has not responded.
@@ -34,7 +36,7 @@ func Growths(ctx context.Context, source *kgo.Client, topics map[string]Topic) m
 		asked := kmsg.ListOffsetsRequestTopic{Topic: name}
 		for n := range t.Partitions {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = int32(n), latest
+			p.Partition, p.Timestamp = int32(n), earliest
 			asked.Partitions = append(asked.Partitions, p)
 		}
 		requests[leader].Topics = append(requests[leader].Topics, asked)
@@ -82,23 +84,32 @@ func MayRecordGrowth(ctx context.Context, source *kgo.Client) bool {
 
 // growthOf reads jobreport.GrowthTag. The result is unknown if the broker has yet to learn of the topic, or of some of its partitions.
 func growthOf(t kmsg.ListOffsetsResponseTopic, partitions int) (g Growth, known bool) {
-	const headBytes, growthBytes = 16, 12
+	g.Ends = map[record.Partition]record.Offset{}
 	for _, p := range t.Partitions {
 		isCurrent := p.ErrorCode == 0
-		p.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag != jobreport.GrowthTag || len(value) < headBytes {
-				return
+		if value := growthField(&p.UnknownTags); len(value) >= 16 {
+			if end := int64(binary.BigEndian.Uint64(value)); end > 0 {
+				// A partition that another broker leads has an error, and no start.
+				g.Ends[record.Partition(p.Partition)], g.HasEarlier = record.Offset(end), g.HasEarlier || p.ErrorCode != 0 || p.Offset < end
 			}
-			g.HadRecords, g.From = g.HadRecords || binary.BigEndian.Uint64(value) > 0, nil
 			isCurrent = int(binary.BigEndian.Uint32(value[12:])) >= partitions
-			last := 0
-			for rest := value[headBytes:]; len(rest) >= growthBytes; rest = rest[growthBytes:] {
-				if count := int(binary.BigEndian.Uint32(rest[8:])); last < count && count < partitions {
-					g.From, last = append(g.From, int32(count)), count
-				}
-			}
-		})
+		}
 		known = known || isCurrent
 	}
-	return g, known || g.HadRecords
+	last := 0
+	for rest := growthField(&t.UnknownTags); len(rest) >= 4; rest = rest[4:] {
+		if count := int(binary.BigEndian.Uint32(rest)); last < count && count < partitions {
+			g.From, last = append(g.From, int32(count)), count
+		}
+	}
+	return g, known || len(g.Ends) > 0
+}
+
+func growthField(tags *kmsg.Tags) (value []byte) {
+	tags.Each(func(tag uint32, v []byte) {
+		if tag == jobreport.GrowthTag {
+			value = v
+		}
+	})
+	return value
 }
