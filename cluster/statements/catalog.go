@@ -57,6 +57,8 @@ type source struct {
 	Label       label                 `json:"label,omitzero"`
 	// Dropped lists the columns that CREATE OR REPLACE has left out, whose values the records may still have. Release 0.3.0 ignores it.
 	Dropped []string `json:"dropped,omitempty"`
+	// DroppedKnown means that Dropped goes back to a time when the topic was empty. Release 0.3.0 drops both when it stores the source.
+	DroppedKnown bool `json:"dropped_known,omitempty"`
 
 	// These are for a captured table. Release 0.3.0 ignores them.
 	Origin  tableName `json:"origin,omitzero"`

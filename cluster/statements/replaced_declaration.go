@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -35,10 +36,14 @@ func (b *binder) warnOfExistingRows(old, next *source) {
 	if ofValues != "" && b.corrects(old.Source, next.Source, b.readsValues) {
 		ofValues = ""
 	}
+	notices := []string{unrecordedNotice(old, next), fieldsNotice(old, next)}
+	if old.Inferred && ofValues != "" { // its types were only a guess, which users correct all the time
+		notices, ofValues = append(notices, ofValues), ""
+	}
 	warnings := []string{
 		ofKey, ofValues, renameWarning(old, next), returnedWarning(old, next), unfilledWarning(old, next), unverifiedWarning(old, next),
 	}
-	if cmp.Or(warnings...) == "" || b.isEmpty(next.Topic) {
+	if cmp.Or(warnings...)+cmp.Or(notices...) == "" || b.isEmpty(next.Topic) {
 		return
 	}
 	for _, w := range warnings {
@@ -46,6 +51,7 @@ func (b *binder) warnOfExistingRows(old, next *source) {
 			b.remark("%s%s", warningPrefix, w)
 		}
 	}
+	b.remarkAll(slices.DeleteFunc(notices, func(n string) bool { return n == "" }))
 }
 
 func (b *binder) warnOfOtherTopic(old, next *source) {
@@ -81,11 +87,16 @@ func (b *binder) readsValues(s sql.Source, records []sql.Record) bool {
 	return err == nil && m.ValueErr == nil
 }
 
-// valueWarning is for all changes that are not known to keep the values. Inferred types were only a guess.
+// valueWarning is for all changes that are not known to keep the values.
 func valueWarning(old, next *source) string {
 	changes := valueChanges(old.Source, next.Source)
-	if len(changes) == 0 || old.Inferred {
+	if len(changes) == 0 {
 		return ""
+	}
+	if old.Inferred {
+		return "the columns of " + next.called() + " were inferred from its records, which are not converted, but " +
+			strings.Join(changes, ", and ") + ". Rows that were not written so have other values than before, or are missing. In that case " +
+			"declare the inferred types again, and cast in a view"
 	}
 	return "the records of " + next.called() + " are not converted, but " + strings.Join(changes, ", and ") + ". Unless they were written " +
 		"so, existing rows have wrong values or are missing. In that case run the former declaration again before any write; then copy the " +
@@ -153,23 +164,96 @@ func droppedColumns(old, next *source) []string {
 	return append(slices.DeleteFunc(slices.Clone(old.Dropped), next.hasColumn), columnsBeyond(old, next)...)
 }
 
-// returnedWarning is for columns that were dropped and are declared again. In PostgreSQL they would start without values.
-func returnedWarning(old, next *source) string {
-	var names, assignments []string
+// knowsDropped returns source.DroppedKnown of a new declaration. old may be nil. A file is applied at each start, and has no history.
+func (b *binder) knowsDropped(old, next *source) bool {
+	if hasOrigin(next.Source) || b.before != nil {
+		return false
+	}
+	if len(b.step.topics) > 0 { // it creates the topic
+		return true
+	}
+	if old != nil && old.Topic == next.Topic && old.DroppedKnown && len(fieldsBeyond(old, next)) == 0 { // Dropped has only whole columns
+		return true
+	}
+	records, err := b.sampler.newest(next.Topic, fitTime) // it gives up on an unavailable topic sooner than isEmpty
+	return err == nil && len(records) == 0 && b.isEmpty(next.Topic)
+}
+
+// addedColumns lists the new columns that are known to have been dropped, and the others.
+func addedColumns(old, next *source) (returned, others []string) {
 	for _, name := range columnsBeyond(next, old) {
 		if slices.ContainsFunc(old.Dropped, func(dropped string) bool { return fold(dropped) == fold(name) }) {
-			names, assignments = append(names, name), append(assignments, syntax.QuoteName(name)+" = DEFAULT")
+			returned = append(returned, name)
+		} else {
+			others = append(others, name)
 		}
 	}
+	return returned, others
+}
+
+// returnedWarning is for columns that were dropped and are declared again. In PostgreSQL they would start without values.
+func returnedWarning(old, next *source) string {
+	names, _ := addedColumns(old, next)
 	if len(names) == 0 {
 		return ""
 	}
-	advice := "give the new column another name"
-	if next.updatable() {
-		advice = "run UPDATE " + next.nameInStatement() + " SET " + strings.Join(assignments, ", ")
-	}
 	return "the records of " + next.called() + " have kept their values of " + quotedNames(names) + ", which an earlier declaration has " +
-		"dropped, so existing rows show them again; to start without them, " + advice
+		"dropped, so existing rows show them again; to start without them, " + clearingAdvice(next, names)
+}
+
+// unrecordedNotice is for the other new columns, if the records may be older than the list of dropped ones.
+func unrecordedNotice(old, next *source) string {
+	_, names := addedColumns(old, next)
+	if len(names) == 0 || old.DroppedKnown {
+		return ""
+	}
+	return "if an earlier declaration of " + next.called() + " had " + quotedNames(names) + ", which is not recorded, existing rows show " +
+		"those values again; to start without them, " + clearingAdvice(next, names)
+}
+
+// fieldsNotice is unrecordedNotice for the new fields of a STRUCT.
+func fieldsNotice(old, next *source) string {
+	fields := fieldsBeyond(next, old)
+	if len(fields) == 0 || old.DroppedKnown {
+		return ""
+	}
+	return "if an earlier declaration of " + next.called() + " had " + strings.Join(fields, ", ") + ", which is not recorded, existing " +
+		"rows show those values again; to start without them, give the new field another name"
+}
+
+// fieldsBeyond lists the nested fields of s that another source lacks in the same column, as a->b.
+func fieldsBeyond(s, other *source) (paths []string) {
+	var compare func(path string, has, lacks row.Type)
+	compare = func(path string, has, lacks row.Type) {
+		if has.Element != nil && lacks.Element != nil {
+			compare(path, *has.Element, *lacks.Element)
+		}
+		for _, f := range has.Fields {
+			if inner, at := path+"->"+syntax.QuoteName(f.Name), placeOf(lacks.Fields, f.Name); at >= 0 {
+				compare(inner, f.Type, lacks.Fields[at].Type)
+			} else {
+				paths = append(paths, inner)
+			}
+		}
+	}
+	others := other.ValueSpec().Columns
+	for _, c := range s.ValueSpec().Columns {
+		if at := placeOf(others, c.Name); at >= 0 {
+			compare(syntax.QuoteName(c.Name), c.Type, others[at].Type)
+		}
+	}
+	return paths
+}
+
+func clearingAdvice(s *source, columns []string) string {
+	if !s.updatable() {
+		return "give the new column another name"
+	}
+	var assignments []string
+	for _, name := range columns {
+		assignments = append(assignments, syntax.QuoteName(name)+" = DEFAULT")
+	}
+	return "run UPDATE " + s.nameInStatement() + " SET " + strings.Join(assignments, ", ")
 }
 
 // columnsBeyond lists the columns of s that are no keys, and that another source lacks.

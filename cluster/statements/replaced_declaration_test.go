@@ -326,3 +326,50 @@ func TestAddedKeyKeepsMicroseconds(t *testing.T) {
 		w.rejects(inPostgres+"INSERT INTO plain"+rows, "22008")
 	})
 }
+
+// Goal: a new column gets a notice wherever records may have its values from a declaration that is not recorded. Method: one of release
+// 0.3.0, and one that was dropped without its topic. The control is as old as its topic. Then a nested field is left out.
+func TestUnrecordedColumnsGetNotice(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const notice = "which is not recorded"
+		declare := func(name, columns string) string {
+			return "CREATE OR REPLACE TABLE " + name + " (id INT PRIMARY KEY, a INT" + columns + ") WITH (PARTITIONS = 1);"
+		}
+		for _, name := range []string{"earlier", "adopted", "recorded"} {
+			w.do(declare(name, ", b INT") + "INSERT INTO " + name + " VALUES (1, 2, 3);" + declare(name, ""))
+		}
+		w.ok(statements.ForgetDropped(w.ctx, w.m.SQL(), "earlier"))
+		w.do("DROP TABLE adopted;" + declare("adopted", ""))
+		for _, name := range []string{"earlier", "adopted"} {
+			w.equal(w.do(declare(name, "")).Notes, "[]")
+			w.has(w.do(declare(name, ", b INT")).Notes, notice, "UPDATE "+name+" SET b = DEFAULT")
+			w.do("UPDATE " + name + " SET b = DEFAULT")
+			w.rows("SELECT b FROM "+name, "[null]")
+		}
+		w.equal(w.do(declare("recorded", ", c INT")).Notes, "[]")
+
+		nested := func(fields string) []string {
+			return w.do(declare("nested", ", s ARRAY<STRUCT<x INT"+fields+">>")).Notes
+		}
+		nested("")
+		w.do("INSERT INTO nested (id) VALUES (1)")
+		w.equal(fmt.Sprint(nested(", y INT"), nested("")), "[] []")
+		w.has(nested(", y INT"), notice, "s->y")
+	})
+}
+
+// Goal: a declaration says which inferred types it changes. Method: a fraction is rounded; the control keeps the type.
+func TestReplacedInferredTypeGetsNotice(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		for name, declared := range map[string]string{"rounded": "DECIMAL(5, 1)", "kept": "DOUBLE"} {
+			w.topic(name, 1, `{"n":1.25}`)
+			w.do("CREATE STREAM " + name + "_copy AS SELECT * FROM " + name + "; DROP STREAM " + name + "_copy")
+			notes := w.do("CREATE OR REPLACE STREAM " + name + " (n " + declared + ")").Notes
+			if name == "kept" {
+				w.equal(notes, "[]")
+			} else {
+				w.has(notes, "were inferred", "n is read as DECIMAL(5, 1) instead of double precision")
+			}
+		}
+	})
+}

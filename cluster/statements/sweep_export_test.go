@@ -72,3 +72,12 @@ func StartOf(ctx context.Context, e *Engine, table string, truncatedMs int64, fl
 	tables[0].TruncatedMs, own.ports.Capture = truncatedMs, fixedTables{tables: tables}
 	return own.startOf(ctx, s.Source, flushed)
 }
+
+// ForgetDropped stores a source as release 0.3.0 does, without the history of its columns.
+func ForgetDropped(ctx context.Context, e *Engine, name string) error {
+	return e.change(ctx, func(draft *catalog) error {
+		s := *draft.sources[fold(name)]
+		s.Dropped, s.DroppedKnown, draft.sources[fold(name)] = nil, false, &s
+		return nil
+	})
+}
