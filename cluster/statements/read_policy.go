@@ -45,17 +45,22 @@ type readPolicy struct {
 	strict  bool
 	bounded bool // by read.max.staleness
 	push    bool
+	printed string // the topic of a PRINT
 
 	expanded []sql.Source
 	snapshot *Snapshot // may be nil
 }
 
 func (b *binder) readPolicy(p *planned) readPolicy {
-	return readPolicy{
+	r := readPolicy{
 		requester: b.requester, engine: b.engine, sources: p.Sources, at: p.statement.Span().Pos,
 		strict: b.properties[onWarning] == "error", bounded: b.boundsStaleness(), push: p.Push != nil, expanded: p.expanded,
 		snapshot: b.request.Snapshot,
 	}
+	if st, prints := p.statement.(*syntax.Print); prints {
+		r.printed = st.Topic.Text
+	}
+	return r
 }
 
 func (b *binder) boundsStaleness() bool {
@@ -79,13 +84,13 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 	}
 	r.snapshot.keepWarnings(unread, warnings)
 	q.Notes, q.Status = slices.Concat(q.Notes, warnings, earlier), func() ([]string, error) { return r.check(ctx, nil) }
-	if len(warnings) == 0 && !r.push {
-		q.SettledMs = r.engine.settledMs(ctx, r.sources)
+	if !r.push {
+		q.SettledMs = r.engine.settledMs(ctx, r.sources, warnings)
 	}
 	began, before := time.Now(), r.engine.read.Load()
 	ending, err := r.engine.sessions.Run(ctx, q, out)
 	mayHaveChanged := r.strict || r.bounded || time.Since(began) >= longRead || r.engine.read.Load() != before
-	if err == nil && !r.push && len(warnings) == 0 && mayHaveChanged {
+	if err == nil && !r.push && mayHaveChanged {
 		r.renew(ctx)
 		warnings, err = r.check(ctx, nil)
 		ending.Notes = append(ending.Notes, warnings...)
@@ -93,6 +98,7 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 			ending.Notes = append(ending.Notes, warningPrefix+"a snapshot or a truncation has changed a source during the query; run it again")
 		}
 	}
+	ending.Notes = slices.DeleteFunc(ending.Notes, func(note string) bool { return slices.Contains(q.Notes, note) })
 	aboutSources := slices.DeleteFunc(slices.Clone(ending.Notes), isAboutText)
 	if err == nil {
 		err = r.reject(aboutSources)
@@ -159,7 +165,8 @@ func (e *Engine) reloads(ctx context.Context, sources []sql.Source) (text string
 }
 
 // settledMs returns scan.Scanner.SettledMs, from the cached status. A connector reports a snapshot before it writes the truncation.
-func (e *Engine) settledMs(ctx context.Context, sources []sql.Source) (byTopic map[string]int64) {
+// warnings are those that the reader has already got.
+func (e *Engine) settledMs(ctx context.Context, sources []sql.Source, warnings []string) (byTopic map[string]int64) {
 	for _, s := range sources {
 		if !isCaptured(s) {
 			continue
@@ -176,6 +183,8 @@ func (e *Engine) settledMs(ctx context.Context, sources []sql.Source) (byTopic m
 			for _, t := range tables {
 				ms = max(ms, t.TruncatedMs, t.CheckedMs)
 			}
+		} else if slices.ContainsFunc(warnings, func(w string) bool { return strings.HasPrefix(w, warningPrefix+mayBeStale(s)) }) {
+			continue
 		}
 		byTopic[s.Topic] = ms
 	}
@@ -186,7 +195,7 @@ func (e *Engine) settledMs(ctx context.Context, sources []sql.Source) (byTopic m
 func (r readPolicy) check(ctx context.Context, recent *catalog) ([]string, error) {
 	l := r.engine.lineage(recent)
 	notes := r.engine.sourceWarnings(ctx, r.requester, l, r.sources)
-	notes = slices.Concat(notes, r.engine.unloggedColumns(ctx, r.expanded), r.withheldFromViews(ctx, l))
+	notes = slices.Concat(notes, r.engine.unloggedColumns(ctx, r.expanded), r.withheldUpstream(ctx, l))
 	return notes, r.reject(notes)
 }
 

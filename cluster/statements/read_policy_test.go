@@ -64,25 +64,24 @@ func TestStrictReadDuringShortSnapshot(t *testing.T) {
 }
 
 // Goal: any read warns of a snapshot that the connector's status does not have yet. Method: its truncation is written while the status
-// stands still, which then catches up.
+// stands still, which then catches up. The warning about another source must not take its place.
 func TestReadOfUnreportedSnapshot(t *testing.T) {
 	withFeed(t, "tables", func(w world, f *feed) {
 		w.do("DROP MATERIALIZED VIEW v; DROP STREAM s; CREATE TABLE t (id INT PRIMARY KEY) WITH (KAFKA_TOPIC = 'db.t', FORMAT = 'DEBEZIUM')")
+		w.do("CREATE MATERIALIZED VIEW behind AS SELECT count(*) FROM other")
+		commitAfter := w.hold("other", 0)
+		w.do("INSERT INTO other VALUES (3)")
 		f.hangs.Store(true)
 		<-time.After(time.Second) // the clock is fake
 		w.produce(client.Record{Topic: "db.t", Value: []byte(`{"op":"t","source":{"table":"t"}}`), Headers: []record.Header{
 			origin.SnapshotHeader(7, 0), {Key: origin.Header, Value: (&origin.Stamper{Connector: "secret"}).Stamp(&connect.Position{})},
 		}})
-		notes := func() []string {
-			a := &answer{begun: make(chan struct{})}
-			ending, err := w.m.SQL().Query(w.ctx, statements.Request{Who: w.who, Text: "SELECT * FROM t"}, a)
-			w.ok(err)
-			return append(a.header.Notes, ending.Notes...)
-		}
-		w.has(notes(), "has just begun")
+		w.has(w.allNotes("SELECT * FROM t"), "has just begun")
+		w.has(w.allNotes("SELECT * FROM t, behind"), "has just begun", lacksRows)
+		commitAfter(0)
 		f.hangs.Store(false)
 		w.do("FLUSH")
-		w.equal(notes(), "[]")
+		w.equal(w.allNotes("SELECT * FROM t"), "[]")
 	})
 }
 

@@ -169,6 +169,7 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		apps[r.Name] = r
 	}
 	var all []QueryReport
+	checkBy := time.Now().Add(withheldCheckTime)
 	for _, q := range queries {
 		if !b.seesQuery(q) {
 			continue
@@ -183,7 +184,7 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		if topic := b.engine.lostTopic(q); topic != "" {
 			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
 		}
-		r.Why, r.Degraded = b.withShadows(b.withUpstream(ctx, r.Why, q.topics()), q), apps[q.App].Degraded
+		r.Why, r.Degraded = b.withShadows(b.withUpstream(ctx, checkBy, r.Why, q.topics()), q), apps[q.App].Degraded
 		r.Why = b.withLeft(ctx, r.Why, q)
 		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()
@@ -223,7 +224,8 @@ func (b *binder) sessionReports(ctx context.Context) []QueryReport {
 				topics = append(topics, name)
 			}
 			all = append(all, QueryReport{
-				ID: l.ID, Statement: l.Statement, Push: true, State: Running, Why: b.withUpstream(ctx, "", topics), Owner: l.Owner, Sources: l.Sources,
+				ID: l.ID, Statement: l.Statement, Push: true, State: Running, Owner: l.Owner, Sources: l.Sources,
+				Why: b.withUpstream(ctx, time.Now().Add(withheldCheckTime), "", topics),
 			})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
@@ -248,7 +249,7 @@ func (a requester) explainProblems(l *lineage, topic string, problems []problem)
 func (e *Engine) sourceWarnings(ctx context.Context, a requester, l *lineage, sources []sql.Source) (notes []string) {
 	for _, s := range sources {
 		for _, text := range a.explainProblems(l, s.Topic, append(e.problems(ctx, l, s.Topic), l.of.declarationProblems(s.Name)...)) {
-			claim := called(s) + " may be stale or wrong"
+			claim := mayBeStale(s)
 			if v := l.sources[s.Topic]; v != nil && v.materialized() {
 				claim = v.called() + " may not equal its SELECT"
 			}
@@ -258,10 +259,13 @@ func (e *Engine) sourceWarnings(ctx context.Context, a requester, l *lineage, so
 	return notes
 }
 
-// withUpstream adds the problems of a query's input topics to the reason for its state.
-func (b *binder) withUpstream(ctx context.Context, why string, topics []string) string {
+func mayBeStale(s sql.Source) string { return called(s) + " may be stale or wrong" }
+
+// withUpstream adds the problems of a query's input topics to the reason for its state. For checkBy see withheldCheckTime.
+func (b *binder) withUpstream(ctx context.Context, checkBy time.Time, why string, topics []string) string {
 	l := b.engine.lineage(nil)
 	all := b.explainProblems(l, "", b.engine.problems(ctx, l, topics...))
+	all = append(all, b.withheldInputs(ctx, checkBy, b.engine, l, upstream(topics, l.currentWriters), "the query")...)
 	if why != "" {
 		all = slices.Insert(all, 0, why)
 	}

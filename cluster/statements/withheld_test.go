@@ -4,8 +4,10 @@ package statements_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 const lacksRows = "warning: the result may lack rows that were written"
@@ -96,10 +99,10 @@ func TestBacklogHasOneReader(t *testing.T) {
 		var readers sync.WaitGroup
 		results := make([]string, 3)
 		for i := range results {
-			readers.Go(func() { results[i] = fmt.Sprint(writer.WithholdsNow(w.ctx, topic)) })
+			readers.Go(func() { results[i] = fmt.Sprint(writer.CheckInput(w.ctx, topic)) })
 		}
 		readers.Wait()
-		w.equal(fmt.Sprint(results, port.fetches.Load()), "[false <nil> false <nil> false <nil>] 1")
+		w.equal(fmt.Sprint(results, port.fetches.Load()), "[<nil> <nil> <nil>] 1")
 	})
 }
 
@@ -190,13 +193,13 @@ func TestBusyTransactionsCauseNoWarning(t *testing.T) {
 			_, notes := w.askNotes("SELECT * FROM t", nil)
 			w.equal(notes, "[]")
 		}
-		earlier := w.holdAs("task 1", "t", 0)
+		earlier := w.holdAs("first task", "t", 0)
 		for i := range 20 {
 			w.do("INSERT INTO t VALUES ('a', 1)")
-			later := w.holdAs(fmt.Sprint("task ", i%2), "t", 0)
+			later := w.holdAs(fmt.Sprint("task ", i), "t", 0)
 			<-time.After(200 * time.Millisecond)
-			quiet()
-			earlier(0)
+			earlier(100 * time.Millisecond)
+			w.atOnce(quiet)
 			earlier = later
 		}
 		earlier(0)
@@ -217,8 +220,174 @@ func TestBusyTransactionsCauseNoWarning(t *testing.T) {
 		port, writer, _ := w.watched("t")
 		ends, highWatermarks := port.ends(w, topic, true), port.ends(w, topic, false)
 		for range 2 {
-			w.equal(fmt.Sprint(writer.Withholds(w.ctx, topic, ends, highWatermarks)), "false <nil>")
-			w.equal(fmt.Sprint(port.listings.Load(), port.fetches.Load()), "1 1")
+			w.equal(fmt.Sprint(writer.AwaitWrites(w.ctx, topic, ends, highWatermarks)), "false <nil>")
+			w.equal(fmt.Sprint(port.listings.Load(), port.fetches.Load()), "0 1")
 		}
+	})
+}
+
+// allNotes returns those before and after the rows of a query.
+func (w world) allNotes(text string) []string {
+	w.t.Helper()
+	a := &answer{begun: make(chan struct{})}
+	ending, err := w.m.SQL().Query(w.ctx, statements.Request{Who: w.who, Text: text}, a)
+	w.ok(err)
+	return append(a.header.Notes, ending.Notes...)
+}
+
+// Goal: a query has an acknowledged write or warns, however young the transaction before it is. Method: each kind of read and write,
+// behind one that ends soon, and one that does not. A younger transaction that follows the write causes no further wait.
+func TestReadersWaitForShortTransactions(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		tables := 0
+		for _, values := range []string{" VALUES ('a', 1)", sixRows} {
+			for _, read := range []string{"SELECT n FROM # WHERE id = 'a'", "SELECT max(n) FROM #", "SELECT max(x.n) FROM # x, one"} {
+				for _, snapshot := range []*statements.Snapshot{nil, {}} {
+					tables++
+					name := fmt.Sprint("t", tables)
+					w.do(fmt.Sprintf(racedTable, name, 2) + "CREATE STREAM IF NOT EXISTS one (n INT) WITH (PARTITIONS = 1); INSERT INTO one VALUES (1)")
+					text := strings.Replace(read, "#", name, 1)
+					p := record.PartitionFor([]byte("a"), 2)
+					commitAfter := w.hold(name, p)
+					w.do("INSERT INTO " + name + values)
+					commitYounger := w.holdAs("younger", name, p)
+					commitAfter(100 * time.Millisecond)
+					w.atOnce(func() {
+						rows, notes := w.askNotes(text, snapshot)
+						notes = slices.DeleteFunc(notes, func(note string) bool { return !strings.Contains(note, "may lack") })
+						w.equal(fmt.Sprint(text, rows, notes), text+"[1] []")
+					})
+					if commitYounger(0); snapshot != nil {
+						snapshot.Release()
+					}
+				}
+			}
+		}
+		defer w.hold("one", 0)(0)
+		w.do("INSERT INTO one VALUES (2)")
+		w.has(w.allNotes("SELECT * FROM one"), lacksRows)
+	})
+}
+
+// Goal: overlapping transactions of strangers cause no wait, but a statement among them does, also for a node that has not met its
+// producer. Method: each commits behind an open one.
+func TestOnlyStatementsAreAwaited(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 1))
+		_, topic := w.writerOf("t")
+		await := func() string {
+			port, writer, _ := w.watched("t")
+			return fmt.Sprint(writer.AwaitWrites(w.ctx, topic, port.ends(w, topic, true), port.ends(w, topic, false)))
+		}
+		commitAfter := w.hold("t", 0)
+		w.holdAs("second", "t", 0)(0)
+		w.equal(await(), "false <nil>")
+		w.holdAs(asStatement, "t", 0)(0)
+		commitAfter(100 * time.Millisecond)
+		w.equal(await(), "true <nil>")
+	})
+}
+
+// Goal: a transaction that its coordinator does not know, or cannot tell of, counts as lasting. Method: it has only just begun.
+func TestHangingTransactionWithholds(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 1))
+		_, topic := w.writerOf("t")
+		defer w.hold("t", 0)(0)
+		w.do("INSERT INTO t VALUES ('a', 1)")
+		for _, listingErr := range []error{nil, errors.New("unavailable")} {
+			port, writer, _ := w.watched("t")
+			port.listedState, port.listingErr = "CompleteCommit", listingErr
+			w.has(writer.CheckInput(w.ctx, topic), "hides committed")
+			w.has(fmt.Sprint(writer.AwaitWrites(w.ctx, topic, port.ends(w, topic, true), port.ends(w, topic, false))), "hides committed")
+		}
+	})
+}
+
+// Goal: a query says so if it cannot tell whether rows are hidden. Method: an INSERT follows more uncommitted records than a check reads.
+// The next check goes on, and finds it.
+func TestLongBacklogWarns(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 1))
+		w.ok(w.m.Client().Transact(w.ctx, "large", func(tx *client.Tx) error {
+			value := make([]byte, 512<<10)
+			for range 70 {
+				_, _ = rand.Read(value) // it never fails
+				_, err := tx.Produce(w.ctx, client.Record{Topic: "t", Key: []byte("k"), Value: value})
+				w.ok(err)
+			}
+			w.do("INSERT INTO t VALUES ('a', 1)")
+			w.has(w.allNotes("SELECT * FROM t"), "could not be checked (too many records")
+			w.has(w.allNotes("SELECT * FROM t"), lacksRows)
+			return nil
+		}))
+	})
+}
+
+// Goal: an input that does not respond is reported, holds up only its first reader, and is checked again. Method: a frozen node.
+func TestFrozenInputIsReported(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 1))
+		_, topic := w.writerOf("t")
+		port, writer, _ := w.watched("t")
+		port.isFrozen = true
+		check := func() { w.has(writer.CheckInput(w.ctx, topic), "has not responded") }
+		check()
+		w.atOnce(check)
+		<-time.After(time.Second)
+		w.atOnce(check)
+		port.isFrozen = false
+		w.becomes(func() any { return writer.CheckInput(w.ctx, topic) }, "<nil>")
+	})
+}
+
+// warnedRows passes on the warnings of a push query.
+type warnedRows struct {
+	answer
+	warnings chan string
+}
+
+func (r *warnedRows) Warn(text string) error {
+	r.warnings <- text
+	return nil
+}
+
+// Goal: all continuous queries tell of rows that are hidden from them, and FLUSH waits for those. Method: a chain of derived sources, push
+// queries that begin before and after the write, PRINT, and the status. The control is a short transaction.
+func TestContinuousQueriesWarnOfWithheldInput(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(`CREATE STREAM src (n INT) WITH (PARTITIONS = 1); CREATE STREAM copied AS SELECT n FROM src;
+			CREATE TABLE counted AS SELECT n, count(*) AS c FROM copied GROUP BY n; INSERT INTO src VALUES (1); FLUSH`)
+		ctx, cancel := context.WithCancel(w.ctx)
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		follow := func(text string) *warnedRows {
+			r := &warnedRows{answer{begun: make(chan struct{})}, make(chan string, 10)}
+			running.Go(func() { _, _ = w.m.SQL().Query(ctx, statements.Request{Text: text}, r) }) // it ends with ctx
+			<-r.begun
+			return r
+		}
+		pulls := []string{"SELECT * FROM copied", "SELECT * FROM counted", "SELECT * FROM counted WHERE n = 1"}
+		pushes := []string{"SELECT * FROM src EMIT CHANGES", "SELECT * FROM counted EMIT CHANGES", "PRINT src"}
+		commitAfter := w.hold("src", 0)
+		w.do("INSERT INTO src VALUES (1)")
+		var early []*warnedRows
+		for i := range pulls {
+			w.atOnce(func() { w.equal(w.allNotes(pulls[i]), "[]") })
+			early = append(early, follow(pushes[i]))
+			w.equal(early[i].header.Notes, "[]")
+		}
+		for i := range pulls {
+			w.has(<-early[i].warnings, lacksRows, "topic src")
+			w.has(follow(pushes[i]).header.Notes, lacksRows, "topic src")
+			w.has(w.allNotes(pulls[i]), lacksRows, "topic src, which feeds")
+		}
+		for _, q := range w.do("SHOW QUERIES").Queries {
+			w.has(q.Why, "may lack rows that were written to topic src")
+		}
+		commitAfter(10 * time.Second)
+		w.do("FLUSH counted")
+		w.equal(w.rows("SELECT c FROM counted", "[2]").header.Notes, "[]")
 	})
 }

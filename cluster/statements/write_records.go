@@ -14,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/partition/config"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -122,59 +121,6 @@ func (e *Engine) cut(ctx context.Context, topic broker.Topic, pin func() ([]reco
 		e.ports.Logger.Warn("a query could not check that it sees only whole statements", "topic", topic.Name, "err", v.Doubt)
 	}
 	return !v.Split, err
-}
-
-// withheld implements scan.Withheld.
-func (e *Engine) withheld(ctx context.Context, topic broker.Topic, ends, highWatermarks []record.Offset) string {
-	withholds, err := e.writer.Withholds(ctx, topic, ends, highWatermarks)
-	return withheldWarning("topic "+topic.Name, withholds, err)
-}
-
-// withheldFromViews warns of committed rows that the materialized views among the sources cannot have read yet.
-func (r readPolicy) withheldFromViews(ctx context.Context, l *lineage) (notes []string) {
-	e := r.engine
-	for _, s := range r.sources {
-		view := l.sources[s.Topic]
-		if r.push || view == nil || !view.materialized() || !e.hasTransactions() {
-			continue
-		}
-		for _, name := range l.topicsFeeding([]sql.Source{s}) {
-			if in := l.sources[name]; in != nil && in.materialized() { // only its own query writes it
-				continue
-			}
-			topic, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: name})
-			if err != nil { // the view's query reports that
-				continue
-			}
-			withholds, err := e.writer.WithholdsNow(ctx, topic)
-			if !withholds && err == nil {
-				continue
-			}
-			input := "topic " + name + ", which feeds " + view.called() + ","
-			if !r.may(access.Describe, topicNamed(name)) {
-				if input = "an input of " + view.called(); err != nil {
-					err = errors.New("a request has failed") // its text may name the topic
-				}
-			}
-			if note := warningPrefix + withheldWarning(input, withholds, err); !slices.Contains(notes, note) {
-				notes = append(notes, note)
-			}
-		}
-	}
-	return notes
-}
-
-// withheldWarning words a result of Withholds. It says "may", because the hidden rows need not be among those that a query asks for.
-func withheldWarning(input string, withholds bool, err error) string {
-	const remedy = "run the query again when that has ended; millstream txn ls shows it"
-	switch {
-	case err != nil:
-		return fmt.Sprintf("the result may lack rows of %s that follow an open transaction, which could not be checked (%v); %s", input, err,
-			remedy)
-	case withholds:
-		return fmt.Sprintf("the result may lack rows that were written to %s after a transaction that is still open; %s", input, remedy)
-	}
-	return ""
 }
 
 // hasTransactions reports whether any producer of the cluster has ever had a transactional id.

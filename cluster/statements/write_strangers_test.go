@@ -29,6 +29,7 @@ type watchedPort struct {
 	listedState       string // replaces that of each transaction
 	fetchDelay        time.Duration
 	listingErr        error
+	isFrozen          bool // it lists no offsets
 	beforeProduce     func(broker.Produce)
 }
 
@@ -52,8 +53,9 @@ func (p *watchedPort) ListTransactions(who broker.Who, deadline time.Time, done 
 }
 
 func (p *watchedPort) ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer)) {
-	p.offsetRequests.Add(1)
-	p.Port.ListOffsets(who, q, deadline, done)
+	if p.offsetRequests.Add(1); !p.isFrozen {
+		p.Port.ListOffsets(who, q, deadline, done)
+	}
 }
 
 func (p *watchedPort) Produce(request broker.Produce, done func(broker.Produced)) {
@@ -150,10 +152,8 @@ func TestInsertWaitsOnlyForStatements(t *testing.T) {
 		for _, name := range []string{"s", "t"} {
 			commitAfter := w.hold(name, 0)
 			for _, rows := range []string{" VALUES ('a', 1)", sixRows} {
-				w.atOnce(func() {
-					w.equal(w.do("INSERT INTO "+name+rows).Notes, "[]")
-					w.equal(fmt.Sprint(w.askNotes("SELECT count(*) FROM "+name, nil)), "[0] []")
-				})
+				w.atOnce(func() { w.equal(w.do("INSERT INTO "+name+rows).Notes, "[]") })
+				w.has(fmt.Sprint(w.askNotes("SELECT count(*) FROM "+name, nil)), "[0]", lacksRows)
 			}
 			commitAfter(0)
 			commitAfter = w.holdAs(asStatement+name, name, 0)
@@ -163,8 +163,8 @@ func TestInsertWaitsOnlyForStatements(t *testing.T) {
 	})
 }
 
-// Goal: INSERT and a load neither wait nor abort for a stranger, and a statement that it hides as a whole causes no warning. Method: it has
-// an open transaction in each partition, with a key of the INSERT.
+// Goal: INSERT and a load neither wait nor abort for a stranger, and a statement that it hides as a whole is not called split. Method: it
+// has an open transaction in each partition, with a key of the INSERT.
 func TestAppendBesideStranger(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(fmt.Sprintf(racedTable, "t", 2))
@@ -173,8 +173,10 @@ func TestAppendBesideStranger(t *testing.T) {
 			w.equal(w.do("INSERT INTO t"+sixRows+", ('held', 1)").Notes, "[]")
 			result, err := w.load("t", rowsOfAWave+1, func(int) {})
 			w.equal(fmt.Sprint(result.Notes, err), "[] <nil>")
-			w.equal(fmt.Sprint(w.askNotes("SELECT count(*) FROM t", nil)), "[0] []")
 		})
+		rows, notes := w.askNotes("SELECT count(*) FROM t", nil)
+		w.equal(fmt.Sprint(rows, len(notes)), "[0] 1")
+		w.has(notes, lacksRows)
 		first(0)
 		second(0)
 		w.gives("SELECT count(*) FROM t WHERE id <> 'held'", fmt.Sprintf("[%d]", rowsOfAWave+7))

@@ -50,7 +50,8 @@ func (in *inputs) Scan(ctx context.Context, r batch.Request, emit func(row.Row) 
 	if len(r.Keys) != 1 || slices.Contains(in.Repeated, r.Source.Name) {
 		err = in.pinWhole(r.Source)
 	} else if !slices.Contains(in.Materialized, r.Source.Name) { // one row is always whole
-		err = in.topics.WarnOfWithheld(ctx, r.Source.Topic)
+		err = in.topics.AwaitWithheld(ctx, r.Source.Topic)
+		in.topics.WarnOfWithheld(r.Source.Topic)
 	}
 	if err != nil {
 		return err

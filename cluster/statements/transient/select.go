@@ -144,15 +144,17 @@ func (in *inputs) align() error {
 	return nil
 }
 
-// pinWhole keeps the query from seeing a part of a statement, and warns of rows that it will lack. None writes to a materialized view.
+// pinWhole keeps the query from seeing a part of a statement, or missing one without a warning. None writes to a materialized view.
 func (in *inputs) pinWhole(source sql.Source) error {
 	if slices.Contains(in.Materialized, source.Name) {
 		return nil
 	}
-	if _, err := in.topics.PinWhole(in.ctx, source.Topic); err != nil {
+	if err := in.topics.AwaitWithheld(in.ctx, source.Topic); err != nil {
 		return err
 	}
-	return in.topics.WarnOfWithheld(in.ctx, source.Topic)
+	_, err := in.topics.PinWhole(in.ctx, source.Topic)
+	in.topics.WarnOfWithheld(source.Topic)
+	return err
 }
 
 // Check implements scan.Owner.

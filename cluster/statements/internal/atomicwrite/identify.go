@@ -34,8 +34,8 @@ type listing struct {
 	ended time.Time
 	err   error
 
-	lasting map[record.ProducerID]bool // the producers whose transaction had been open for a moment
-	ongoing map[record.ProducerID]bool // those whose transaction had no outcome yet
+	starts  map[record.ProducerID]time.Time // of the open transactions
+	ongoing map[record.ProducerID]bool      // those whose transaction had no outcome yet
 }
 
 func (l *listing) hasEnded() bool {
@@ -67,17 +67,27 @@ func (w *Writer) identify(ctx context.Context, ids []record.ProducerID) error {
 		if ids = slices.DeleteFunc(ids, isKnown); len(ids) == 0 {
 			return nil
 		}
-		if err := w.recentListing(0, ids).wait(ctx); err != nil {
+		if err := w.sharedListing(ids).wait(ctx); err != nil {
 			return fmt.Errorf("find the transactional id of producer %d: %w", ids[0], err)
 		}
 	}
 }
 
-// recentListing returns the last listing if it is running, or has ended less than maxAge ago. Otherwise it begins one for some producers.
-func (w *Writer) recentListing(maxAge time.Duration, ids []record.ProducerID) *listing {
+// newListing waits for a listing that begins after the call.
+func (w *Writer) newListing(ctx context.Context) (*listing, error) {
+	for earlier := w.listing.Load(); ; {
+		l := w.sharedListing(nil)
+		if err := l.wait(ctx); err != nil || l != earlier {
+			return l, err
+		}
+	}
+}
+
+// sharedListing returns the last listing if it is running, or has just failed. Otherwise it begins one for some producers.
+func (w *Writer) sharedListing(ids []record.ProducerID) *listing {
 	for {
 		l := w.listing.Load()
-		if l != nil && (!l.hasEnded() || time.Since(l.ended) < maxAge || l.err != nil && time.Since(l.ended) <= listingPause) {
+		if l != nil && (!l.hasEnded() || l.err != nil && time.Since(l.ended) <= listingPause) {
 			return l
 		}
 		if next := (&listing{began: time.Now(), done: make(chan struct{})}); w.listing.CompareAndSwap(l, next) {
@@ -100,13 +110,13 @@ func (w *Writer) list(l *listing, ids []record.ProducerID) {
 			w.isWriter.Clear()
 		}
 		listed := map[record.ProducerID]bool{}
-		l.lasting, l.ongoing = map[record.ProducerID]bool{}, map[record.ProducerID]bool{}
+		l.starts, l.ongoing = map[record.ProducerID]time.Time{}, map[record.ProducerID]bool{}
 		for _, d := range all {
 			if d.State == "Ongoing" {
 				l.ongoing[d.Producer] = true
 			}
-			if isOpen := d.State == "Ongoing" || strings.HasPrefix(d.State, "Prepare"); isOpen && l.began.Sub(time.UnixMilli(d.StartMs)) >= moment {
-				l.lasting[d.Producer] = true
+			if d.State == "Ongoing" || strings.HasPrefix(d.State, "Prepare") {
+				l.starts[d.Producer] = time.UnixMilli(d.StartMs)
 			}
 			if listed[d.Producer] = true; strings.HasPrefix(d.ID, idPrefix) {
 				w.isWriter.Store(d.Producer, true)

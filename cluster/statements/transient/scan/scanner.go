@@ -38,7 +38,7 @@ type Scanner struct {
 	Helpers    Helpers            // nil: a scan uses one core
 	Pins       *Pins              // nil: the query is not repeated; otherwise see PinInputs
 	Cut        Cut                // for PinWhole; nil: any ends will do
-	Withheld   Withheld           // for WarnOfWithheld; nil: nothing is
+	Withheld   Withheld           // for AwaitWithheld; nil: nothing is
 
 	// SnapshotCommand returns the command that replaces the rows of a captured table, or "". It may be nil.
 	SnapshotCommand func(topic string) string
@@ -50,13 +50,14 @@ type Scanner struct {
 	timeout  time.Duration               // 0: retryTimeout
 	charged  int64                       // the bytes of all cursors
 
-	firstPasses map[string]firstPass // by topic
-	located     map[string]bounds    // by topic, as Locate has found them
-	cuts        map[string]bool      // by topic, the results of PinWhole
-	snapshots   map[string]*snapshot // by table; nil for one that is replayed
-	remembered  map[recordID]bool    // unreadable records of tables that have been reported
-	lacking     *int64               // unless it is nil, a cursor does not wait for memory, but notes here how much it needs
-	uncommitted bool                 // only for a Tail
+	firstPasses map[string]firstPass   // by topic
+	located     map[string]bounds      // by topic, as Locate has found them
+	withheld    map[string]withholding // by topic
+	cuts        map[string]bool        // by topic, the results of PinWhole
+	snapshots   map[string]*snapshot   // by table; nil for one that is replayed
+	remembered  map[recordID]bool      // unreadable records of tables that have been reported
+	lacking     *int64                 // unless it is nil, a cursor does not wait for memory, but notes here how much it needs
+	uncommitted bool                   // only for a Tail
 }
 
 // Port is the part of broker.Port that a Scanner uses.
@@ -90,7 +91,7 @@ type extent struct{ start, end record.Offset }
 // bounds are where the partitions of a topic start and end.
 type bounds struct {
 	starts, ends   []broker.OffsetAnswer
-	highWatermarks []broker.OffsetAnswer // only until WarnOfWithheld has checked them
+	highWatermarks []broker.OffsetAnswer // only for AwaitWithheld
 }
 
 // Scan implements batch.Scanner.
@@ -133,7 +134,7 @@ func (s *Scanner) makeMaps() {
 	if s.extents == nil {
 		s.extents, s.reported = map[string][]extent{}, map[partition]record.Offset{}
 		s.firstPasses, s.located, s.snapshots = map[string]firstPass{}, map[string]bounds{}, map[string]*snapshot{}
-		s.cuts = map[string]bool{}
+		s.cuts, s.withheld = map[string]bool{}, map[string]withholding{}
 	}
 }
 
