@@ -34,7 +34,7 @@ func (b *binder) declareConstraints(c *syntax.Create, s sql.Source) (*mutation.C
 			"TERMINATE it first", called(s), b.naming(writers))
 	}
 	r, scope := &resolver{binder: b}, b.writeScope()
-	scope.Literal = r.warnOfMisreading
+	scope.MisreadConstant = r.warnOfMisreading
 	return constraints.Checked(s, r.env(), scope, c.Name.Pos)
 }
 

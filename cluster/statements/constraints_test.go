@@ -75,7 +75,7 @@ func TestDayFirstIsWarnedOf(t *testing.T) {
 		} {
 			w.has(append(w.do(inPostgres+text).Notes, text), pgtext.DayFirstWarning)
 		}
-		w.equal(w.do(inPostgres+"UPDATE t SET d = replace(s, '02.', '13.')::date").Notes, "[]")
+		w.equal(w.do(inPostgres+"UPDATE t SET d = replace(s, '02.', '03.')::date").Notes, "[]")
 		ask := func(r statements.Request, want string) []string {
 			a := &answer{begun: make(chan struct{})}
 			ending, err := w.m.SQL().Query(w.ctx, r, a)
@@ -91,7 +91,7 @@ func TestDayFirstIsWarnedOf(t *testing.T) {
 		w.has(ask(statements.Request{Text: inPostgres + "SELECT s::date FROM t"}, `["2024-03-02"]`), pgtext.DayFirstWarning)
 		strict := statements.Request{Text: inPostgres + "SELECT s::date FROM t", Properties: map[string]string{"read.on.warning": "error"}}
 		w.has(ask(strict, `["2024-03-02"]`), pgtext.DayFirstWarning)
-		w.equal(ask(statements.Request{Text: inPostgres + "SELECT '13.03.2024'::date FROM t WHERE s = '02.03.2024'"}, `["2024-03-13"]`), "[]")
+		w.equal(ask(statements.Request{Text: inPostgres + "SELECT '03/13/2024'::date FROM t WHERE s = '02.03.2024'"}, `["2024-03-13"]`), "[]")
 	})
 }
 

@@ -83,7 +83,7 @@ func (r *resolver) holdRows(i *syntax.Insert, bytes int64) error {
 func (r *resolver) records(i *syntax.Insert, into sql.Source, parameters []row.Type, complete func(row.Row, []int) error,
 ) ([]sql.Record, error) {
 	env, c := r.env(), rel.Compiler{Scope: r.rowScope(), Parameters: parameters, Values: r.request.Parameters}
-	c.Scope.Literal = r.warnOfMisreading
+	c.Scope.MisreadConstant = r.warnOfMisreading
 	env.Target, env.Complete = func(syntax.Name) (sql.Source, error) { return into, nil }, complete
 	env.TruncatedKey = func(key sql.Column, at syntax.Pos) error {
 		if !into.Table {

@@ -1,14 +1,15 @@
 package statements
 
 import (
+	"strings"
+
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
-	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// warnOfMisreading is an expr.Scope.Literal.
-func (r *resolver) warnOfMisreading(_ syntax.Pos, text string, t row.Type, _ row.Value) {
-	if warning := pgtext.Misreading(&t, text); warning != "" && r.dialect == syntax.Postgres && !r.unchecked {
+// warnOfMisreading is an expr.Scope.MisreadConstant.
+func (r *resolver) warnOfMisreading(warning string) {
+	if !r.unchecked {
 		r.warned = true
 		r.remark(warningPrefix+"%s", warning)
 	}
@@ -21,4 +22,15 @@ func misreadingWarner(warn func(text string)) func(string, bool) {
 			warn(warning)
 		}
 	}
+}
+
+// foldedDayFirst reports whether a statement has a date that begins with the day, and of which its plan has only the value. That happens
+// in a comparison with ROWTIME. A text that is only compared with other texts stays in the plan.
+func foldedDayFirst(statement, explainedPlan string) bool {
+	for text := range strings.SplitSeq(statement, "'") {
+		if row.BeginsWithDay(text) && !strings.Contains(explainedPlan, text) {
+			return true
+		}
+	}
+	return false
 }

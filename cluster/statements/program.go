@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/statements/transient"
@@ -16,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/dataflow"
 	"github.com/millstream-io/millstream/topology/sql/legacy"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/rel"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -47,11 +49,26 @@ type program struct {
 	canOrderLookups   bool
 	roundsLiteral     bool
 	combines          bool
+	misreading        string // the warning about a constant of a stored query
 }
 
 // compile builds a query from what is stored with it.
 func (r recipe) compile(env sql.Env, cluster dataflow.Cluster) (*program, error) {
-	env.Stored = true
+	var misreading atomic.Pointer[string] // tasks may bind expressions later
+	env.Stored, env.MisreadConstant = true, func(warning string) { misreading.Store(&warning) }
+	p, err := r.compileByPlanner(env, cluster)
+	if err != nil {
+		return nil, err
+	}
+	if warning := misreading.Load(); warning != nil {
+		p.misreading = *warning
+	} else if r.Planner == relationalPlanner && foldedDayFirst(r.Statement, p.relational) {
+		p.misreading = pgtext.DayFirstWarning
+	}
+	return p, nil
+}
+
+func (r recipe) compileByPlanner(env sql.Env, cluster dataflow.Cluster) (*program, error) {
 	switch r.Planner {
 	case legacyPlanner:
 		all, err := syntax.Parse(r.Statement)

@@ -97,7 +97,7 @@ func (r *resolver) bindEnv() bind.Env {
 	if r.before != nil { // see env
 		env.Scope.Memory = &expr.PlanMemory{Stored: true}
 	}
-	env.Scope.Literal = r.warnOfMisreading
+	env.Scope.MisreadConstant = r.warnOfMisreading
 	env.Databases, env.Search = r.doubter().databases, r.search
 	deadline := r.ports.Now().Add(maxBindTime)
 	pause := func() (resume func()) { // waiting for a topic or a schema does not count

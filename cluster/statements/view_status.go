@@ -205,6 +205,8 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what, p.detail = "was built again with a warning; run its CREATE OR REPLACE to accept that", q.Caveat
 	case h != nil && h.plan != nil && h.plan.roundsLiteral:
 		p.what, p.detail = "may be wrong at a boundary in time", expr.RoundedLiteral
+	case h != nil && h.plan != nil && h.plan.misreading != "":
+		p.what, p.detail = "has a constant that may be misread; correct it with CREATE OR REPLACE", h.plan.misreading
 	}
 	return p
 }

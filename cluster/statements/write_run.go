@@ -156,7 +156,7 @@ func (w *writeRun) attempt(ctx context.Context, result *Result) error {
 	if err != nil {
 		return err
 	}
-	result.Rows, result.Returned, result.Notes = o.Rows, o.Returned, slices.Concat(result.Notes, reader.notes, notes)
+	result.Rows, result.Returned, result.Notes = o.Rows, o.Returned, withNew(result.Notes, slices.Concat(reader.notes, notes)...)
 	for i := range o.Records {
 		result.WrittenBytes += int64(len(o.Records[i].Key) + len(o.Records[i].Value))
 	}

@@ -24,5 +24,22 @@ func TestDayFirstParameter(t *testing.T) {
 			equal(t, strings.Contains(got, "[2024-03-01]"), "true")
 			equal(t, strings.Contains(got, "WARNING"), fmt.Sprint(warned))
 		}
+		for _, given := range []struct {
+			query, value string
+			format       int16
+		}{
+			{"SELECT $1::date", "13/03/2024", pgproto3.TextFormat}, {"SELECT $1::text::date", "13/03/2024", pgproto3.BinaryFormat},
+			{"SELECT $1::MAP<VARCHAR, DATE>", `{"a":"13/03/2024"}`, pgproto3.TextFormat},
+			{"SELECT $1::MAP<VARCHAR, DATE>", "\x01" + `{"a":"13/03/2024"}`, pgproto3.BinaryFormat},
+		} {
+			got := c.respond(messages{
+				&pgproto3.Parse{Query: given.query},
+				&pgproto3.Bind{Parameters: [][]byte{[]byte(given.value)}, ParameterFormatCodes: []int16{given.format}},
+				&pgproto3.Execute{}, &pgproto3.Sync{},
+			})
+			if !strings.Contains(got, "2024-03-13") || !strings.Contains(got, "WARNING") {
+				t.Error(given, got)
+			}
+		}
 	})
 }

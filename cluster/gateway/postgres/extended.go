@@ -123,6 +123,10 @@ func (c *conn) decodeParameters(types []row.Type, encoded [][]byte, f formats) (
 			if doubt := pgtext.Misreading(&t, string(encoded[i])); doubt != "" {
 				c.warn(warning, doubt)
 			}
+		} else if refusing, hasDates := row.RefusingDayFirst(t); hasDates && t.Nested() { // it may be sent as JSON
+			if _, err := decoder.Decode(refusing, encoded[i], f.at(i)); err != nil {
+				c.warn(warning, pgtext.DayFirstWarning)
+			}
 		}
 		if bytes += len(values[i].Text); bytes > maxRetainedBytes {
 			return nil, errorf(programLimitExceeded, "the parameters have more than %d bytes", maxRetainedBytes)

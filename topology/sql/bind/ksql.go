@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -84,6 +85,9 @@ func (b *binder) timesAsMilliseconds(e syntax.Expr) syntax.Expr {
 			ms.Type = typeBigInt
 			if ms.Value, err = row.ParseText(row.Of(row.Timestamp), written.Text); err != nil {
 				return b.refuse(datatypeMismatch, ms.Pos, "this cannot be read as a TIMESTAMP: %v", err)
+			}
+			if warn := b.env.Scope.MisreadConstant; warn != nil && row.BeginsWithDay(written.Text) {
+				warn(pgtext.DayFirstWarning)
 			}
 		}
 		*operand = ms

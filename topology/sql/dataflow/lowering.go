@@ -71,6 +71,7 @@ func newLowering(q *Query, env source.Env, o Options) *lowering {
 		Dialect: q.Plan.Dialect, Functions: env.Functions, Failed: env.Failed, Zone: o.Zone, Builds: func() { l.builders++ },
 		Interrupted: l.tasks.Check, Tasks: l.tasks, Memory: cmp.Or(o.Memory, &expr.PlanMemory{Stored: env.Stored}),
 		Workspace: cmp.Or(o.Workspace, expr.NewWorkspace(env.Hold)), Times: q.Plan.Times, Misread: env.Failed,
+		MisreadConstant: env.MisreadConstant,
 	}}
 	if q.Plan.Times != expr.RoundedMillis {
 		l.note("times", q.Plan.Times)

@@ -22,6 +22,7 @@ const (
 type converter struct {
 	how  strictness
 	fail failure
+	read func(to *row.Type, text string) // is told of each text that was parsed; it may be nil
 }
 
 func (b *binder) cast(e *syntax.Cast) Compiled {
@@ -46,7 +47,7 @@ func (b *binder) cast(e *syntax.Cast) Compiled {
 		}
 		return constant(e.Type, v)
 	}
-	s, ok := converter{casting, b.failure(e)}.step(x.Type, e.Type)
+	s, ok := converter{how: casting, fail: b.failure(e), read: b.checkText}.step(x.Type, e.Type)
 	if !ok {
 		return b.refuse(e, "%s cannot be cast to %s", x.Type, e.Type)
 	}
@@ -59,11 +60,15 @@ func (b *binder) parseMoment(x operand, t row.Type) (row.Value, bool) {
 	if !v.Set {
 		return null, true
 	}
-	v, err := row.ParseText(t, v.Text)
+	parsed, err := row.ParseText(t, v.Text)
 	if err != nil {
 		b.refuse(x.e, "%s cannot be read as a %s: %v", shown(x.e), t, err)
+	} else if _, literal := x.e.(*syntax.Literal); literal || b.scope.MisreadConstant != nil {
+		b.checkLiteral(&t, v.Text)
+	} else { // a parameter has no value until the statement runs
+		b.checkText(&t, v.Text)
 	}
-	return v, err == nil
+	return parsed, err == nil
 }
 
 // step returns nil if a value needs no conversion.
@@ -83,11 +88,14 @@ func (c converter) step(from, to row.Type) (s step, ok bool) {
 		return nil, false
 	case from.Kind == row.Varchar && (isMoment(to) || to.Kind == row.Bytes || c.how == casting && !to.Nested()):
 		return func(v row.Value) row.Value {
-			v, err := row.ParseText(to, v.Text)
+			parsed, err := row.ParseText(to, v.Text)
 			if err != nil {
 				return c.fail(err.Error())
 			}
-			return v
+			if c.read != nil {
+				c.read(&to, v.Text)
+			}
+			return parsed
 		}, true
 	case isWhole(from) && to.Kind == row.Timestamp:
 		return func(v row.Value) row.Value { return c.fail.timestamp(v.Int()) }, true

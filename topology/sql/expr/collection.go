@@ -116,7 +116,7 @@ func topK(c *call) accumulator {
 
 // histogram collects the MAP itself.
 func histogram(c *call) accumulator {
-	text, _ := converter{casting, c.fail}.step(c.args[0].Type, typeVarchar)
+	text, _ := converter{how: casting, fail: c.fail}.step(c.args[0].Type, typeVarchar)
 	c.args[0] = c.apply(typeVarchar, c.args[0], text)
 	add := func(s collection, v row.Value, n int64) {
 		isKey, found := false, false

@@ -91,7 +91,7 @@ func (b *binder) match(at syntax.Expr, x, y operand, ordered bool) (m match, ok 
 		b.refuse(at, "%s has no order; = and <> compare it, or compare its parts", t)
 		return m, false
 	}
-	left, _ := converter{widening, b.failure(at)}.step(x.Type, t)
+	left, _ := converter{how: widening, fail: b.failure(at)}.step(x.Type, t)
 	return match{left, b.widen(y, t), orderOf(t)}, true
 }
 

@@ -48,6 +48,10 @@ type Scope struct {
 	// Misread is for a continuous query, which has no Inexact. It gets the warnings of pgtext.Misreading for the texts that are cast, without
 	// a position, like other doubts about a record. It may be nil.
 	Misread func(at syntax.Pos, warning string)
+	// MisreadConstant gets those warnings for the constants that are read during binding, possibly several times. It may be nil.
+	//
+	// Unstable: it is for the engine.
+	MisreadConstant func(warning string)
 
 	// Literal is called when a string constant is read as a value of a type by PostgreSQL's rules, possibly several times. It may be nil.
 	//

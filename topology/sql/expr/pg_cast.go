@@ -114,19 +114,6 @@ func (s step) then(next step) step {
 	return func(v row.Value) row.Value { return next.on(s(v)) }
 }
 
-func (c *pgConverter) warnOfMisreading(to *row.Type, text string) {
-	if c.scope.Dialect != syntax.Postgres || c.scope.Inexact == nil && c.scope.Misread == nil {
-		return
-	}
-	switch warning := pgtext.Misreading(to, text); {
-	case warning == "":
-	case c.scope.Inexact != nil:
-		c.scope.Inexact(warning, true)
-	default:
-		c.scope.Misread(syntax.Pos{}, warning)
-	}
-}
-
 // step returns nil if a value needs no conversion.
 func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 	if s, ok = c.ruledStep(from, to); ok {
@@ -148,7 +135,7 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 			}
 			parsed := c.fail.unless(read(v))
 			if parsed.Set {
-				c.warnOfMisreading(&to, v.Text)
+				c.checkText(&to, v.Text)
 			}
 			return parsed
 		}, true
@@ -173,7 +160,7 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 	case from.Kind == row.Interval && to.Kind == row.Time:
 		return timeOfDay, true
 	}
-	return converter{casting, c.fail}.step(from, to)
+	return converter{how: casting, fail: c.fail}.step(from, to)
 }
 
 // json returns JSON that an expression has assembled from parts in normal form, or fails if it could not be read back.
@@ -298,7 +285,11 @@ func (c pgConverter) fromJSON(to row.Type) (step, bool) {
 	case to.Nested():
 		as := c.scope.Times.parsedAs(to)
 		return func(v row.Value) row.Value {
-			return c.scope.Times.Fit(to, c.fail.unless(pgtext.FromJSON(as, v.Text, c.scope.Zone)))
+			parsed := c.fail.unless(pgtext.FromJSON(as, v.Text, c.scope.Zone))
+			if parsed.Set {
+				c.checkText(&to, v.Text)
+			}
+			return c.scope.Times.Fit(to, parsed)
 		}, true
 	case to.Kind == row.Boolean:
 		wanted, convert = jsonb.KindBoolean, func(v row.Value) row.Value { return row.FromBool(v.Text == "true") }

@@ -26,7 +26,7 @@ func (b *binder) concat(e syntax.Expr, all ...operand) Compiled {
 		t = typeVarchar
 	}
 	for i, x := range all {
-		s, _ := converter{casting, fail}.step(x.Type, t)
+		s, _ := converter{how: casting, fail: fail}.step(x.Type, t)
 		all[i] = b.apply(t, x, s)
 	}
 	return b.fold(t, func(r row.Row) row.Value {

@@ -88,7 +88,7 @@ func (c *call) unit() (u timeUnit, t row.Type, result func(ms int64) row.Value, 
 	if !c.day || u.ms%dayMs != 0 {
 		return u, typeTimestamp, c.fail.timestamp, true
 	}
-	toDate, _ := converter{casting, c.fail}.step(typeTimestamp, row.Of(row.Date))
+	toDate, _ := converter{how: casting, fail: c.fail}.step(typeTimestamp, row.Of(row.Date))
 	return u, row.Of(row.Date), func(ms int64) row.Value { return toDate.on(c.fail.timestamp(ms)) }, true
 }
 

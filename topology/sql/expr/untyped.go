@@ -59,7 +59,7 @@ func (b *binder) adopt(x operand, t row.Type) operand {
 		b.refuseAs(coded.Code, x.e, "%s", coded.Message)
 	} else if err != nil {
 		b.refuseAs(SQLState(err.Error()), x.e, "%s cannot be read as %s: %v", shown(x.e), pgtext.TypeName(t), err)
-	} else if b.scope.Literal != nil {
+	} else if b.checkLiteral(&t, x.Eval(nil).Text); b.scope.Literal != nil {
 		b.scope.Literal(x.e.Position(), x.Eval(nil).Text, t, v)
 	}
 	return operand{constant(t, v), x.e}

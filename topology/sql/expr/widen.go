@@ -84,7 +84,7 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 	if failed != nil {
 		return null, failed
 	}
-	s, ok := converter{how: assigning, fail: func(why string) row.Value {
+	s, ok := converter{how: assigning, read: b.checkText, fail: func(why string) row.Value {
 		failed = syntax.Errorf(x.e.Position(), "this %s does not fit a column of %s: %s", c.Type, to, why)
 		return null
 	}}.step(c.Type, to)

@@ -119,6 +119,7 @@ func (q *query) scope(resolve func(syntax.Expr) (expr.Compiled, bool, error)) ex
 	return expr.Scope{
 		Resolve: resolve, Failed: q.failed, Functions: q.env.Functions, Builds: func() { q.builders++ },
 		Interrupted: q.tasks.Check, Tasks: q.tasks, Memory: q.memory, Workspace: expr.NewWorkspace(q.env.Hold),
+		Misread: q.failed, MisreadConstant: q.env.MisreadConstant,
 	}
 }
 

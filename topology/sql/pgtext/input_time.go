@@ -17,6 +17,7 @@ import (
 var (
 	errTime      = sqlstate.Define("22007", "it is no date or time; write 2024-01-31, 10:15:00 or 2024-01-31 10:15:00+01")
 	errTimeField = sqlstate.Define("22008", "a field of the date or time is out of range")
+	errDayFirst  = sqlstate.Define("22007", row.ErrDayFirst.Error())
 	errZone      = sqlstate.Define("22023", "the time zone is unknown; write one such as UTC or Europe/Berlin")
 )
 
@@ -33,6 +34,8 @@ const maxTimeBytes = 128
 func parseTime(t row.Type, s string, zone *time.Location) (row.Value, error) {
 	switch {
 	case t.Kind == row.Time:
+	case t.RefusesDayFirst && row.BeginsWithDay(s):
+		return row.Value{}, errDayFirst
 	case strings.EqualFold(s, "infinity"):
 		return row.Infinity(t.Kind, 1), nil
 	case strings.EqualFold(s, "-infinity"):

@@ -5,6 +5,7 @@ package pgtext
 //
 //	text                           type          Parse         PostgreSQL
 //	01.03.2024                     date          1 March       3 January
+//	13/03/2024                     date          13 March      an error
 //	2024-07-01 10:00 GMT+0200      timestamptz   12:00 UTC     an error; its writer means 08:00 UTC
 //	Jul 1 2024 10:00 GMT+2         timestamptz   08:00 UTC     12:00 UTC
 //	Jul 1 2024 10:00 +02           timestamp     08:00         10:00

@@ -90,7 +90,7 @@ func parseMoment(k Kind, s string, micros bool) (Value, error) {
 
 // ParseTime is the parser of dates and times that SQL's formats and the sinks share. It parses text as a DATE, TIME or TIMESTAMP
 // with nanoseconds, and returns it in UTC. A DATE is the day as written, regardless of the zone; a TIME is on 1970-01-01. It
-// never guesses between day and month. Its errors are like those of ParseText.
+// rejects 01/02/2024; for 01.02.2024 and 13/02/2024 see BeginsWithDay. Its errors are like those of ParseText.
 func ParseTime(k Kind, s string) (time.Time, error) {
 	m := moment{rest: s}
 	if k == Time {
@@ -102,8 +102,8 @@ func ParseTime(k Kind, s string) (time.Time, error) {
 	if err := m.whole(); err != nil {
 		return time.Time{}, err
 	}
-	midnight := time.Date(m.year, time.Month(m.month), m.day, 0, 0, 0, 0, time.UTC)
-	if m.year == 0 || int(midnight.Month()) != m.month || midnight.Day() != m.day {
+	midnight := m.midnight()
+	if !m.isAt(midnight) {
 		return time.Time{}, errNoSuchDay
 	}
 	if k == Date {
@@ -124,6 +124,16 @@ type moment struct {
 	year, month, day int
 	ms, offsetMs     int64
 	remainder        time.Duration
+	dayFirst         bool // the order of two numbers has decided the date
+}
+
+func (m *moment) midnight() time.Time {
+	return time.Date(m.year, time.Month(m.month), m.day, 0, 0, 0, 0, time.UTC)
+}
+
+// isAt is false if the calendar has no such day, so that its midnight is that of another.
+func (m *moment) isAt(midnight time.Time) bool {
+	return m.year != 0 && int(midnight.Month()) == m.month && midnight.Day() == m.day
 }
 
 func (m *moment) whole() error {
@@ -184,7 +194,7 @@ func (m *moment) date() error {
 	case aWidth == named || bWidth != named && !dotted && b > 12:
 		m.year, m.month, m.day = c, a, b
 	case bWidth == named || dotted || a > 12 || a == b:
-		m.year, m.month, m.day = c, b, a
+		m.year, m.month, m.day, m.dayFirst = c, b, a, bWidth != named && a != b
 	default:
 		return errDayOrder
 	}

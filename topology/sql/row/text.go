@@ -76,6 +76,9 @@ func ParseText(t Type, s string) (Value, error) {
 	case Bytes:
 		return parseBase64(s)
 	case Date, Time, Timestamp:
+		if t.RefusesDayFirst && BeginsWithDay(s) {
+			return Value{}, ErrDayFirst
+		}
 		return parseMoment(t.Kind, s, t.Micros)
 	case Interval:
 		return parseInterval(s, t.Micros)

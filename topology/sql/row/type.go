@@ -59,6 +59,10 @@ type Type struct {
 	//
 	// Unstable: it is for the planner.
 	Millis bool `json:"millis,omitempty"`
+	// RefusesDayFirst makes a text for which BeginsWithDay holds an ErrDayFirst. Equal ignores it.
+	//
+	// Unstable: it is for the engine.
+	RefusesDayFirst bool `json:"-"`
 	// RoundTo is the unit in microseconds to which a cast or an INSERT rounds, such as 1000 for timestamp(3), or 0. Equal ignores it.
 	//
 	// Unstable: it is for the planner.

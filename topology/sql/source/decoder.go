@@ -71,6 +71,7 @@ type Decoder struct {
 	clock                func(row.Value) (ms int64, ok bool) // nil: the records' timestamps are used
 	timeColumn, timeSlot int
 
+	refusing  dayOrder
 	documents documents
 	fine      fineColumns
 
@@ -98,11 +99,7 @@ func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Deco
 		}
 		d.timeSlot = slots[d.timeColumn]
 	}
-	var valueSlots []int
 	for i, c := range s.Columns {
-		if !c.OnlyInKey {
-			valueSlots = append(valueSlots, slots[i])
-		}
 		if c.Key {
 			d.keySlots = append(d.keySlots, slots[i])
 		}
@@ -112,8 +109,21 @@ func NewDecoder(s Source, formats format.Formats, slots []int, width int) (*Deco
 	pseudo := slots[len(s.Columns):]
 	d.time, d.partition, d.offset, d.whole, d.start, d.end = pseudo[0], pseudo[1], pseudo[2], pseudo[3], pseudo[4], pseudo[5]
 	d.needsKey = slices.Max(append([]int{d.whole, d.start, d.end}, d.keySlots...)) >= 0
-	d.read, err = formats[s.ValueFormat].Reader(s.ValueSpec(), valueSlots)
+	if d.read, err = formats[s.ValueFormat].Reader(s.ValueSpec(), valueSlots(s, slots)); err != nil {
+		return d, err
+	}
+	d.refusing, err = newDayOrder(s, formats, slots, d.needsKey || s.Table)
 	return d, err
+}
+
+// valueSlots leaves out the slots of the columns that only the key has.
+func valueSlots(s Source, slots []int) (inValue []int) {
+	for i, c := range s.Columns {
+		if !c.OnlyInKey {
+			inValue = append(inValue, slots[i])
+		}
+	}
+	return inValue
 }
 
 // Slots returns the argument of NewDecoder for rows that have the given fields, in that order. No field may occur twice.
@@ -143,27 +153,39 @@ func (d *Decoder) Key(b []byte) (Key, error) {
 // Decode reads a record into dst, which has Width NULLs. It retains neither key nor value. deleted is true for a record that
 // deletes a table's row, and that a stream skips; dst then has the key columns.
 func (d *Decoder) Decode(key, value []byte, at Position, dst row.Row) (deleted bool, err error) {
+	deleted, _, err = d.decode(key, value, at, dst)
+	return deleted, err
+}
+
+// DecodeNoting is Decode, and also reports whether the row has a date for which row.BeginsWithDay holds.
+//
+// Unstable: it is for the engine's scans.
+func (d *Decoder) DecodeNoting(key, value []byte, at Position, dst row.Row) (deleted, dayFirst bool, err error) {
+	deleted, dayFirst, err = d.decode(key, value, at, dst)
+	return deleted, err == nil && (dayFirst || d.needsKey && d.KeyBeginsWithDay(key)), err
+}
+
+func (d *Decoder) decode(key, value []byte, at Position, dst row.Row) (deleted, dayFirst bool, err error) {
 	var k Key
 	if d.needsKey {
 		if k, err = d.Key(key); err != nil {
-			return false, err
+			return false, false, err
 		}
 	}
 	if value == nil {
-		return true, d.fill(k, at, dst)
+		return true, false, d.fill(k, at, dst)
 	}
-	if err := d.read(value, dst); err != nil {
-		if errors.Is(err, ErrDeleted) {
-			return true, d.fill(k, at, dst)
-		}
-		return false, err
+	if dayFirst, err = d.readValue(value, dst); errors.Is(err, ErrDeleted) {
+		return true, false, d.fill(k, at, dst)
+	} else if err != nil {
+		return false, false, err
 	}
 	if err := d.fill(k, at, dst); err != nil || d.clock == nil {
-		return false, err
+		return false, dayFirst, err
 	}
 	ms, err := d.eventTime(dst)
 	put(dst, d.time, row.FromInt(ms))
-	return false, err
+	return false, dayFirst, err
 }
 
 // eventTime reads the TIMESTAMP column. A row without a time there is an error, since the record's own timestamp would put it

@@ -190,6 +190,10 @@ type Env struct {
 	Functions []expr.Function
 	// Failed is called for expressions that fail; see expr.Scope.
 	Failed func(at syntax.Pos, why string)
+	// MisreadConstant is that of expr.Scope. It may be nil.
+	//
+	// Unstable: it is for the engine.
+	MisreadConstant func(warning string)
 	// Interrupted is polled while a statement is compiled. Its error ends that, and is passed on. It may be nil.
 	//
 	// Unstable: it is for the engine.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -22,7 +23,8 @@ type OpenOptions struct {
 	Truncations bool
 	// ReusesRows, if it is true when a task starts, makes a row valid only until the next record. It may be nil.
 	ReusesRows *bool
-	// Failed gets the results of Decoder.Approximated and Decoder.WarnOfOldKeys, without a position. It may be nil.
+	// Failed gets the results of Decoder.Approximated and Decoder.WarnOfOldKeys, and pgtext.DayFirstWarning, without a position.
+	// It may be nil.
 	//
 	// Unstable: it is for the planners.
 	Failed func(at syntax.Pos, why string)
@@ -32,16 +34,23 @@ type OpenOptions struct {
 func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, row.Row] {
 	values := &formatted{width: d.Width, read: d.read, lone: -1, truncations: o.Truncations, reusesRows: o.ReusesRows}
 	topic := topology.NewTopic[Key, row.Row](d.Topic, Keys, values)
+	var keys unwrappingKeys
 	if d.unwrap != nil && !o.RawKeys {
-		topic.Key = unwrappingKeys{unwrapper: d.unwrap}
+		keys.unwrapper = d.unwrap
+		topic.Key = keys
 	}
 	if o.Failed != nil {
-		d.WarnOfOldKeys(func(why string) { o.Failed(syntax.Pos{}, why) })
+		warn := func(why string) { o.Failed(syntax.Pos{}, why) }
+		d.WarnOfOldKeys(warn)
+		values.read = d.warningReader(warn)
+		if d.refusing.key != nil {
+			topic.Key = watchedKeys{keys, d, warn}
+		}
 	}
 	timeInKey := d.clock != nil && d.Columns[d.timeColumn].Key
 	if d.clock != nil {
 		if topic = topic.EventTime(func(r record) time.Time { return timeOf(d, &r) }); !timeInKey {
-			values.read = d.readTimed
+			values.read = d.timed(values.read)
 		}
 	}
 	var opts []topology.SourceOption
@@ -75,13 +84,15 @@ func Open(b *topology.Builder, d *Decoder, o OpenOptions) topology.Stream[Key, r
 	return s.WithSerdes(Keys, Packed(d.Width))
 }
 
-// readTimed reads a value that must have an event time.
-func (d *Decoder) readTimed(b []byte, dst row.Row) error {
-	if err := d.read(b, dst); err != nil {
+// timed returns a reader of values that must have an event time.
+func (d *Decoder) timed(read format.Reader) format.Reader {
+	return func(b []byte, dst row.Row) error {
+		if err := read(b, dst); err != nil {
+			return err
+		}
+		_, err := d.eventTime(dst)
 		return err
 	}
-	_, err := d.eventTime(dst)
-	return err
 }
 
 func timeOf(d *Decoder, r *record) time.Time {

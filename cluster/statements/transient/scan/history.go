@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/millstream-io/millstream/topology/sql/batch"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
@@ -55,6 +56,9 @@ func (s *Scanner) history(ctx context.Context, r batch.Request, emit func(row.Ro
 			return h.truncate(c)
 		case err != nil:
 			return c.skip(err)
+		}
+		if h.dayFirst {
+			s.Owner.Warn(pgtext.DayFirstWarning)
 		}
 		if err := h.send(deleted); err != nil || h.live == nil {
 			return err

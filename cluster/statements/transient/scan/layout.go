@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
@@ -109,15 +110,16 @@ type identifier struct {
 	*layout
 	values, key row.Row
 	id          []byte
+	dayFirst    bool // see source.Decoder.DecodeNoting
 }
 
 func (l *layout) identifier() identifier {
 	return identifier{layout: l, values: make(row.Row, l.decoder.Width), key: make(row.Row, len(l.keySlots))}
 }
 
-// read sets values and id.
+// read sets values, id and dayFirst.
 func (x *identifier) read(ctx context.Context, s *Scanner, p record.Partition, r *record.Record) (deleted bool, err error) {
-	if deleted, err = s.decode(ctx, x.decoder, p, r, x.values); err != nil {
+	if deleted, x.dayFirst, err = s.decodeNoting(ctx, x.decoder, p, r, x.values); err != nil {
 		return false, err
 	}
 	for i, slot := range x.keySlots {
@@ -179,6 +181,9 @@ func (x *classifier) classify(ctx context.Context, c *cursor, into *summary) (ke
 		for i, v := range x.key {
 			into.keys.AddValue(&x.keyTypes[i], v)
 		}
+		if x.dayFirst && into.keys.LookUpWarning == "" && x.decoder.KeyBeginsWithDay(c.Key) { // a look-up may miss it
+			into.keys.LookUpWarning = pgtext.DayFirstWarning
+		}
 		return true, nil
 	}
 	if !errors.Is(cause, source.ErrTruncated) && !errors.Is(cause, serde.ErrUnavailable) {
@@ -210,7 +215,7 @@ func (x *classifier) probe(ctx context.Context, c *cursor) error {
 	}
 	x.current.unreadable = make([]byte, len(x.probes))
 	for i, l := range x.probes {
-		if _, err := c.of.decode(ctx, l.decoder, c.number, &c.Record, x.values); errors.Is(err, serde.ErrUnavailable) {
+		if _, _, err := c.of.decodeNoting(ctx, l.decoder, c.number, &c.Record, x.values); errors.Is(err, serde.ErrUnavailable) {
 			return c.of.fatal(c.partition, c.Offset, err)
 		} else if err != nil {
 			x.current.unreadable[i] = 1

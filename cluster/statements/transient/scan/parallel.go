@@ -166,9 +166,9 @@ func (p *parallel) decode(from, to int) (done int) {
 		if len(r.Key)+len(r.Value) > pieceBytes {
 			break
 		}
-		deleted, err := decodeOnce(p.decoder, p.cursor.number, r, values)
+		deleted, dayFirst, err := decodeOnce(p.decoder, p.cursor.number, r, values)
 		room -= batch.Size(values)
-		if err != nil || deleted || room < 0 || p.warned.Load() || p.decoder.Approximated(r.Headers) != "" {
+		if err != nil || deleted || dayFirst || room < 0 || p.warned.Load() || p.decoder.Approximated(r.Headers) != "" {
 			clear(values)
 			break
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
@@ -223,24 +224,34 @@ func (s *Scanner) seek(ctx context.Context, topic string, cursors []*cursor, atM
 	return nil
 }
 
-// decode reads a record into dst.
+// decode reads a record into dst for the query's result.
 func (s *Scanner) decode(ctx context.Context, d *source.Decoder, p record.Partition, r *record.Record, dst row.Row) (gone bool, err error) {
-	if gone, err = decodeOnce(d, p, r, dst); err != nil && errors.Is(err, serde.ErrUnavailable) {
+	gone, dayFirst, err := s.decodeNoting(ctx, d, p, r, dst)
+	if dayFirst {
+		s.Owner.Warn(pgtext.DayFirstWarning)
+	}
+	return gone, err
+}
+
+// decodeNoting is decode without the warning of a date that begins with the day, which the query may not ask for.
+func (s *Scanner) decodeNoting(ctx context.Context, d *source.Decoder, p record.Partition, r *record.Record, dst row.Row,
+) (gone, dayFirst bool, err error) {
+	if gone, dayFirst, err = decodeOnce(d, p, r, dst); err != nil && errors.Is(err, serde.ErrUnavailable) {
 		err = s.retry(ctx, func() (err error) {
-			gone, err = decodeOnce(d, p, r, dst)
+			gone, dayFirst, err = decodeOnce(d, p, r, dst)
 			return err
 		})
 	}
 	if why := d.Approximated(r.Headers); why != "" && err == nil {
 		s.Owner.Warn(why)
 	}
-	return gone, err
+	return gone, dayFirst, err
 }
 
-func decodeOnce(d *source.Decoder, p record.Partition, r *record.Record, dst row.Row) (gone bool, err error) {
+func decodeOnce(d *source.Decoder, p record.Partition, r *record.Record, dst row.Row) (gone, dayFirst bool, err error) {
 	clear(dst)
 	at := source.Position{Partition: int32(p), Offset: int64(r.Offset), TimeMs: r.TimestampMs, Headers: r.Headers}
-	return d.Decode(r.Key, r.Value, at, dst)
+	return d.DecodeNoting(r.Key, r.Value, at, dst)
 }
 
 // fatal returns an error if the query must end rather than skip an unreadable record.

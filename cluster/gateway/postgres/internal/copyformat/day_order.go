@@ -2,10 +2,11 @@ package copyformat
 
 // The codec reads 01.03.2024 as the first of March, as casts have since 0.3.0. PostgreSQL reads it as the third of January. So a file
 // with such a date is refused: either reading would be wrong for someone, without a sign. The same goes for the other texts of
-// pgtext.Misreading, and for 13/01/2024, which PostgreSQL rejects.
+// pgtext.Misreading.
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,6 +21,17 @@ const (
 
 // yearLast has the first two numbers of a date such as 3/1/2024 that begins a value or an element of an array, perhaps after a weekday.
 var yearLast = regexp.MustCompile(`(?:^|[{,"])\s*(?:[A-Za-z]+[,. ]+)?(\d\d?)[-/. ]+(\d\d?)[-/., ]+\d{4}`)
+
+// refusingDayFirst marks the nested columns, whose values may be JSON also in the format BINARY.
+func refusingDayFirst(columns []row.Column) []row.Column {
+	columns = slices.Clone(columns)
+	for i, c := range columns {
+		if c.Type.Nested() {
+			columns[i].Type, _ = row.RefusingDayFirst(c.Type)
+		}
+	}
+	return columns
+}
 
 // checkDayOrder takes the text of a value, which may be invalid.
 func checkDayOrder(t *row.Type, text string) *Error {

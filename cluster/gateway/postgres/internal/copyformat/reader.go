@@ -41,7 +41,7 @@ func (f *Format) NewReader(from io.Reader, values codec.Codec, limits Limits) *R
 	if f.charset != nil {
 		copies = 16 // also the decoded line, and a byte may become three
 	}
-	r := &Reader{format: f, columns: values.Columns(f.columns), row: make(row.Row, len(f.columns))}
+	r := &Reader{format: f, columns: values.Columns(refusingDayFirst(f.columns)), row: make(row.Row, len(f.columns))}
 	r.data = window{from: from, limits: limits, copies: copies}
 	r.lines = newLineScanner(f, &r.data)
 	return r
