@@ -37,6 +37,10 @@ var _ = addRow(row{
 	reactions: append(tableReactions(), reaction{
 		to: at("trim", "retention"), says: "refused: (POLICY_VIOLATION|.*only compacted)", lasts: true, // as for any compacted topic
 	}, reaction{
+		to: at("reset"), says: `was not emptied`, fix: fixOf(upsertedTable.rebuildAsPrinted),
+		effect: "They are not emptied, so they keep rows whose deletes the sink has missed, and their connector warns of that.",
+		remedy: "Build the table again with the warning's commands, or dismiss the warning.",
+	}, reaction{
 		to: at("recreate"), says: `may keep rows that nothing will delete`, fix: fixOf(upsertedTable.emptyAsAdvised), after: hasOnlyItsInput,
 		effect: "They keep the rows of the old topic, and their connector warns of that.",
 		remedy: "Run the warning's commands, and empty the copy with `millstream iceberg rm`.",
