@@ -36,14 +36,14 @@ var unorderedGrowth = issue{
 func growthIssue(isCompacted bool, ends copies, ending string) issue {
 	i := unorderedGrowth
 	if !isCompacted {
-		where := "PARTITION=OFFSET " + ends.String()
+		where := "up to PARTITION=OFFSET " + ends.String()
 		if len(ends) == 0 || len(ends) > copiesInWarning {
-			where = "the time of the growth"
+			where = "past the growth"
 		}
 		i = issue{
 			kind: kindTopic, what: "it has gained partitions in the other cluster, and a copy lacks the record of which records came before " +
 				"that. Applications, queries and sinks that read across that growth here may get a key's later records before its earlier ones",
-			remedy: "let them read up to " + where + " in the other cluster before they move, or start them here from there on",
+			remedy: "let them read " + where + " in the other cluster before they move, or start them here from there on",
 		}
 	}
 	i.remedy += ending
@@ -173,5 +173,5 @@ func (p *pass) mayHaveRecordsBefore(ctx context.Context, t mirror.Topic, ends co
 func growthWarnings(ctx context.Context, env *site.Env, m *memory, ending string) ([]string, error) {
 	p := newPass(env, m, nil)
 	named := p.nameGrowths(ctx, env.Target.Logs.Topics(), ending)
-	return p.lines(everyIssue), m.keepOnly(ctx, prefixGrown, func(key string) bool { return named[key] })
+	return limited(p.lines(everyIssue)), m.keepOnly(ctx, prefixGrown, func(key string) bool { return named[key] })
 }

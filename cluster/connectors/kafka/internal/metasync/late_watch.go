@@ -38,8 +38,11 @@ const reviewTimeout = 3 * time.Second
 // reviewRetries is for how long a review is repeated while the other cluster does not respond.
 const reviewRetries = 5 * time.Minute
 
-// The notes of a reviewKey, before and after the first review.
-const reviewDue, reviewDone = "due", "done"
+// reviewInterval is how often a later review looks at a group that has committed, and is no suspect.
+const reviewInterval = time.Minute
+
+// The notes of a reviewKey: before the first review, after it, and when the topic has been reversed.
+const reviewDue, reviewDone, reviewReversed = "due", "done", "reversed"
 
 // reviewKey exists from a topic's promotion on, unless the mirror was added after that.
 func reviewKey(mark string) string { return prefixLate + mark }
@@ -65,6 +68,8 @@ type lateWatch struct {
 	// committed has the time at which each copiesKey was first seen with a commit, and each reviewKey first went unanswered. It
 	// outlasts the look.
 	committed map[string]time.Time
+	// reviewed has the groups that were looked at in the last reviewInterval, by name. It outlasts the look, and may be nil.
+	reviewed map[string]time.Time
 	// removed means that the mirror is. Its removal has named the doubtful commits, and each new group would be named for ever.
 	removed bool
 
@@ -113,9 +118,10 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 	})
 }
 
-// getsLaterReviews is false for a reversed topic, whose way back commits the groups of this cluster in the other one.
+// getsLaterReviews is false for a topic that is or was reversed. Its way back commits the groups of this cluster in the other one.
 func (w *lateWatch) getsLaterReviews(t mirror.Topic) bool {
-	return w.env.Source != nil && t.Promotion != nil && !t.Promotion.Reverse && w.memory.has(reviewKey(w.marks[t.Name]))
+	note := w.memory.note(reviewKey(w.marks[t.Name]))
+	return w.env.Source != nil && t.Promotion != nil && !t.Promotion.Reverse && (note == reviewDue || note == reviewDone)
 }
 
 // endReviews leaves only those first reviews due that are to be repeated.
@@ -146,7 +152,12 @@ func (w *lateWatch) review(s *suspect, here mirror.Group, offsets []mirror.Group
 // readGroups looks at the groups whose groupKey is marked, or in a review at all.
 func (w *lateWatch) readGroups(ctx context.Context, marked map[string]bool) error {
 	names, unread := w.env.Target.Groups.List(ctx)
-	names = slices.DeleteFunc(names, func(name string) bool { return !w.reviewsAll && !marked[groupKey(name)] })
+	now := w.env.Task.Now()
+	maps.DeleteFunc(w.reviewed, func(_ string, at time.Time) bool { return now.Sub(at) >= reviewInterval || len(w.unreviewed) > 0 })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		isDue := w.reviewsAll && w.reviewed[name].IsZero()
+		return !isDue && !marked[groupKey(name)]
+	})
 	for some := range slices.Chunk(names, groupsInStep) {
 		groups := w.env.Target.Groups.Describe(ctx, some)
 		there := w.readThere(ctx, groups)
@@ -154,6 +165,9 @@ func (w *lateWatch) readGroups(ctx context.Context, marked map[string]bool) erro
 			delete(marked, groupKey(here.Name))
 			if unread = cmp.Or(unread, here.Err); here.Err == nil && !here.Share {
 				w.check(here, there[here.Name])
+			}
+			if isSettled := here.Err == nil && len(here.Offsets) > 0; isSettled && w.reviewed != nil {
+				w.reviewed[here.Name] = now
 			}
 		}
 	}
@@ -233,8 +247,8 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 		}
 		if s.observe(offsets[t.Name]); w.unreviewed[t.Name] {
 			w.review(&s, here, offsets[t.Name], marks[mark], there)
-		} else if isReviewed && !s.early {
-			s.reviewLater(there)
+		} else if isReviewed && !s.early && s.reviewLater(there) {
+			marks[mark] = true // also if it has skipped nothing so far, as after a reset; it may then read on
 		}
 		if s.late || s.early {
 			marks[mark] = marks[mark] || !t.Mirrored()
@@ -313,6 +327,8 @@ func promotedWatch(ctx context.Context, env *site.Env, m *memory) (*lateWatch, e
 		}
 		if m.note(prefixTopic+t.Name) == noteSelected { // a mirror that is added after the promotion has copied no group
 			notes[reviewKey(topicMark(t.ID))] = reviewDue
+		} else if key := reviewKey(topicMark(t.ID)); t.Promotion.Reverse && m.note(key) == reviewDone {
+			notes[key] = reviewReversed
 		}
 		w.topics, notes[prefixTopic+t.Name] = append(w.topics, t), promotedNote(t.Origin.Topic)
 	}

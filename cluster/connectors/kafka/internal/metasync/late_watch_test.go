@@ -141,7 +141,7 @@ func TestEarlyStartAfterThePromotion(t *testing.T) {
 	w.refresh()
 	w.commitHere()
 	w.refresh()
-	w.warns("group g: ", "has found no offset here before the copy", backToFive)
+	w.warns("group g: ", "were started without a copied offset", backToFive)
 }
 
 // Goal: a commit that may have replaced the promotion's first copy is a warning if the other cluster cannot tell. Method: it fails in three
@@ -334,6 +334,9 @@ func TestMembersWithoutACopy(t *testing.T) {
 		"promoted": func(w *world) { join(w); w.refresh(); w.cutOver(mirror.Promotion{}); w.refresh() },
 		"the source is lost": func(w *world) {
 			join(w)
+			w.commit("g", "a", 3, "")
+			w.refresh()
+			w.commit("g", "a", 5, "")
 			w.refresh()
 			w.loseSource()
 			named := fmt.Sprint(Doubts(w.t.Context(), w.request(), []mirror.Topic{w.topic("a")}))
@@ -357,6 +360,35 @@ func TestMembersWithoutACopy(t *testing.T) {
 			w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 5})
 			w.refresh()
 			w.commitHere()
+			w.refresh()
+			w.healthy()
+		})
+	}
+}
+
+// Goal: a group without a copy is not named if it is reset in time, or if a way back has committed it there. Method: it reads on afterwards.
+func TestLaterReviewsSpare(t *testing.T) {
+	for name, event := range map[string]func(*world){
+		"a reset": func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); w.commit("g", "a", 5, "") },
+		"a way back": func(w *world) {
+			w.cutOver(mirror.Promotion{Reverse: true})
+			w.refresh()
+			w.refresh()
+			w.must(w.Logs.Promote(w.t.Context(), w.topic("a"), mirror.Promotion{}))
+			w.commit("g", "a", 5, "")
+			w.commitHere()
+			w.refresh()
+			w.healthy()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			event(w)
+			w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 5})
+			w.refresh()
+			w.commitHere()
+			w.Advance(reviewInterval)
 			w.refresh()
 			w.healthy()
 		})

@@ -50,6 +50,7 @@ type refresher struct {
 	growthsAsked    map[record.TopicID]int
 	groups          groupMemory
 	committed       map[string]time.Time // see lateWatch
+	reviewed        map[string]time.Time // likewise
 	renewed, probed time.Time
 	groupsHidden    bool
 	wasFinished     bool // all topics were promoted when the previous refresh began
@@ -67,7 +68,7 @@ type status struct {
 // New returns the part that refreshes topics, groups, ACLs and quotas. Only one task of a mirror may run it.
 func New(env *site.Env) site.Part {
 	r := &refresher{env: env, memory: newMemory(env), starts: copier.NewStarts(env), renewed: env.Task.Now()}
-	r.wasFinished, r.committed = r.finished(), map[string]time.Time{}
+	r.wasFinished, r.committed, r.reviewed = r.finished(), map[string]time.Time{}, map[string]time.Time{}
 	r.growthsAsked = map[record.TopicID]int{}
 	r.late.Store(new([]string))
 	r.grown.Store(new([]string))
@@ -160,7 +161,7 @@ func (r *refresher) watchPromoted(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.late, w.committed = r.groups.late, r.committed
+	w.late, w.committed, w.reviewed = r.groups.late, r.committed, r.reviewed
 	unread, err := w.run(ctx)
 	if err != nil || ctx.Err() != nil || isRetriable(unread) { // while a coordinator moves, the last warnings stay
 		return err

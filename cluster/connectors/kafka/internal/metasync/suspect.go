@@ -66,13 +66,13 @@ func (s *suspect) membersContinue(here mirror.Group) bool {
 	return here.OnlyMembersCommit && s.used && !s.simple
 }
 
-// learn takes what the last refresh has seen in the other cluster.
+// learn takes what the last refresh has seen in the other cluster. It precedes observe, whose copies count more.
 func (s *suspect) learn(l *lateGroup) {
 	if s.topic.Mirrored() {
 		s.simple = l.simple
 	}
 	for p, offset := range l.originals {
-		if _, isCopied := s.copies[p.number]; p.topic == s.topic.Name && !isCopied {
+		if p.topic == s.topic.Name {
 			s.copies[p.number] = offset
 		}
 	}
@@ -124,14 +124,15 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, th
 }
 
 // reviewLater finds a group that was never copied, and is further here than in the other cluster. Offsets beyond the cut are not its own
-// there: they are those of an earlier way back, or of records that are not here.
-func (s *suspect) reviewLater(there sourceGroup) {
+// there: they are those of an earlier way back, or of records that are not here. It reports whether the group has any of its own.
+func (s *suspect) reviewLater(there sourceGroup) (hasOriginals bool) {
 	for n, own := range s.own {
 		original, has := there.offsets[partition{s.topic.Name, n}]
 		if cut := s.topic.Promotion.Cut; has && int(n) < len(cut) && original.offset <= cut[n] {
-			s.copies[n], s.early = original.offset, s.early || own > original.offset
+			s.copies[n], s.early, hasOriginals = original.offset, s.early || own > original.offset, true
 		}
 	}
+	return hasOriginals
 }
 
 // isBack reports whether the group has committed at or below each of its copies, as after the reset. It then skips nothing.
@@ -178,8 +179,8 @@ func (s *suspect) warning() issue {
 		"group lag GROUP` showed the copied offsets"
 	switch {
 	case s.early:
-		what = "a consumer has found no offset here before the copy, so it began by auto.offset.reset, and may have skipped records"
-		harmless = "if you have reset it since"
+		what = "its consumers were started without a copied offset, so they began by auto.offset.reset, and may have skipped records"
+		harmless = "if you have reset it"
 	case len(s.copies) == 0:
 		what = "the mirror cannot tell whether it has skipped records, because its offsets in the other cluster at the promotion are unknown"
 		harmless = strings.Replace(harmless, "if", "if it is a new group, or", 1)

@@ -4,7 +4,7 @@ package schemasync
 // every key and value of the copies as review.go does, and decodes them all. It remembers only the first finding of each kind.
 //
 // Among many binary keys, some look like the wire format. So what is found in a topic's keys counts only if the other registry has a
-// subject for them, or if most of them look like that. The same holds for its values.
+// subject for them or lists one of their IDs, if an ID repeats, or if most of them look like that. The same holds for its values.
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/schema"
 )
 
 // verifiedBytes is the size of each read.
@@ -53,31 +54,35 @@ type verifier struct {
 	isGone     bool     // the other registry is, and its schemas have stayed here
 
 	keys, values verifiedPart // of the present topic
+	unopened     error        // of one of its batches
 }
 
 // verifiedPart is the keys or the values of a topic.
 type verifiedPart struct {
 	isKey         bool
 	framed, other int64               // how many are in the wire format, and how many are not
+	last          schema.ID           // the latest sure one
+	isBorneOut    bool                // a sure ID has followed itself, or is listed
 	found         map[omission]string // where each was first seen
 }
 
 func (v *verifier) topic(ctx context.Context, name string, parts []mirror.Partition, ranges []mirror.Range) (findings []string) {
 	v.keys, v.values = verifiedPart{isKey: true, found: map[omission]string{}}, verifiedPart{found: map[omission]string{}}
+	v.unopened = nil
 	var err error
 	for n := 0; n < len(parts) && err == nil; n++ {
 		err = v.partition(ctx, parts[n], ranges[n])
 	}
 	found := omissions{}
 	for subject, part := range map[string]verifiedPart{name + "-key": v.keys, name + "-value": v.values} {
-		usesRegistry := part.framed > part.other || v.registries.subjects[subject]
+		usesRegistry := part.isBorneOut || part.framed > part.other || v.registries.subjects[subject]
 		for kind, where := range part.found {
 			if usesRegistry || kind == omitGUID {
 				found.add(kind, where)
 			}
 		}
 		if usesRegistry {
-			err = cmp.Or(err, v.unread)
+			err = cmp.Or(err, v.unread, v.unopened)
 		}
 	}
 	if findings = found.warnings(); err != nil {
@@ -98,9 +103,7 @@ func (v *verifier) partition(ctx context.Context, p mirror.Partition, has mirror
 			got = mirror.Records{Next: now.Start}
 		}
 		for _, b := range got.Batches {
-			if err := v.batch(ctx, p, b, from, has.End); err != nil {
-				return err
-			}
+			v.unopened = cmp.Or(v.unopened, v.batch(ctx, p, b, from, has.End))
 		}
 		if got.Next <= from {
 			return fmt.Errorf("nothing can be read at offset %d of partition %d", from, p.Number)
@@ -138,9 +141,7 @@ func (v *verifier) judge(ctx context.Context, part *verifiedPart, b []byte, p mi
 		}
 		return
 	}
-	if part.framed++; !v.hasRegistry(ctx) {
-		return
-	}
+	part.framed++
 	one := sampledID{id, sure}
 	switch {
 	case part.isKey && (id > largeID || mayBeNumbers(b)):
@@ -148,7 +149,14 @@ func (v *verifier) judge(ctx context.Context, part *verifiedPart, b []byte, p mi
 	case !part.isKey && (id > largeID || len(b) == numberBytes):
 		one.evidence = doubtfulValue
 	}
+	hasRegistry := v.hasRegistry(ctx)
 	isListed := v.registries.subjectsOf[id] != nil
+	if one.evidence == sure {
+		part.isBorneOut, part.last = part.isBorneOut || isListed || id == part.last, id
+	}
+	if !hasRegistry {
+		return
+	}
 	misfit := isListed && part.found[omitMisfit] == "" && v.decoder.rejects(id, payload{b[prefixBytes:], part.isKey})
 	if kind, named := v.registries.judge(p.Topic, one, misfit); named && part.found[kind] == "" {
 		part.found[kind] = fmt.Sprintf("%s (id %d in partition %d, offset %d)", p.Topic, id, p.Number, at)

@@ -34,4 +34,11 @@ func TestVerifyReadsAllRecords(t *testing.T) {
 	w.is(hasAll(details(), "do not fit", "orders (id 1 in partition 0, offset 1)", "orders (id 9 in partition 0, offset 2)"), true)
 	w.config[keyUnchecked] = "orders"
 	w.is(details(), "")
+
+	for _, value := range [][]byte{[]byte("plain"), []byte("plain"), framed(77)} { // a few records of another format
+		w.produceValue(text, value)
+	}
+	verified := []mirror.VerifiedTopic{{Name: "text"}}
+	Verify(t.Context(), w.env(0, 1), verified)
+	w.is(hasAll(strings.Join(verified[0].Details, "\n"), "text (id 77 in partition 0, offset 1)"), true)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -18,7 +19,7 @@ import (
 type Growth struct {
 	Ends       map[record.Partition]record.Offset // of the partitions that had records when it last got more
 	HasEarlier bool                               // some of those records are left
-	From       []int32                            // its earlier partition counts, ascending; also those without recorded ends
+	From       []int32                            // its earlier partition counts, ascending; none if it is known to have been empty
 }
 
 // Growths returns the Growth of topics by name. A topic is absent if its leader has not responded.
@@ -36,7 +37,7 @@ func Growths(ctx context.Context, source *kgo.Client, topics map[string]Topic) m
 		asked := kmsg.ListOffsetsRequestTopic{Topic: name}
 		for n := range t.Partitions {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = int32(n), earliest
+			p.Partition, p.Timestamp = int32(n), latest
 			asked.Partitions = append(asked.Partitions, p)
 		}
 		requests[leader].Topics = append(requests[leader].Topics, asked)
@@ -59,7 +60,26 @@ func Growths(ctx context.Context, source *kgo.Client, topics map[string]Topic) m
 			}
 		}
 	}
+	findEarlier(ctx, source, all)
 	return all
+}
+
+// findEarlier sets HasEarlier, also where a start cannot be read.
+func findEarlier(ctx context.Context, source *kgo.Client, growths map[string]Growth) {
+	var parts []mirror.Partition
+	for name, g := range growths {
+		for n := range g.Ends {
+			parts = append(parts, mirror.Partition{Topic: name, Number: n})
+		}
+	}
+	if len(parts) == 0 {
+		return
+	}
+	for i, o := range ListOffsets(ctx, source, parts) {
+		g := growths[parts[i].Topic]
+		g.HasEarlier = g.HasEarlier || o.Err != nil || o.Start < g.Ends[parts[i].Number]
+		growths[parts[i].Topic] = g
+	}
 }
 
 // MayRecordGrowth reports whether the first broker to respond may be Millstream's. Apache Kafka has served AlterReplicaLogDirs since 1.0,
@@ -85,13 +105,14 @@ func MayRecordGrowth(ctx context.Context, source *kgo.Client) bool {
 // growthOf reads jobreport.GrowthTag. The result is unknown if the broker has yet to learn of the topic, or of some of its partitions.
 func growthOf(t kmsg.ListOffsetsResponseTopic, partitions int) (g Growth, known bool) {
 	g.Ends = map[record.Partition]record.Offset{}
+	recorded := 0 // how many growths have ends
 	for _, p := range t.Partitions {
 		isCurrent := p.ErrorCode == 0
 		if value := growthField(&p.UnknownTags); len(value) >= 16 {
 			if end := int64(binary.BigEndian.Uint64(value)); end > 0 {
-				// A partition that another broker leads has an error, and no start.
-				g.Ends[record.Partition(p.Partition)], g.HasEarlier = record.Offset(end), g.HasEarlier || p.ErrorCode != 0 || p.Offset < end
+				g.Ends[record.Partition(p.Partition)] = record.Offset(end)
 			}
+			recorded = (len(value) - 16) / 12
 			isCurrent = int(binary.BigEndian.Uint32(value[12:])) >= partitions
 		}
 		known = known || isCurrent
@@ -101,6 +122,9 @@ func growthOf(t kmsg.ListOffsetsResponseTopic, partitions int) (g Growth, known 
 		if count := int(binary.BigEndian.Uint32(rest)); last < count && count < partitions {
 			g.From, last = append(g.From, int32(count)), count
 		}
+	}
+	if wasEmpty := len(g.Ends) == 0 && recorded >= len(g.From); wasEmpty {
+		g.From = nil
 	}
 	return g, known || len(g.Ends) > 0
 }
