@@ -26,7 +26,8 @@ const (
 
 const (
 	excludeGroup = "leave the group out with `millstream mirror alter NAME --exclude-groups RE`"
-	copyAgain    = "if it was only tried here, stop its consumers and run `millstream group delete GROUP`, and its offsets are copied again"
+	copyAgain    = "if it was only tried here, stop its consumers and run `millstream group delete GROUP`, and its offsets are copied again " +
+		"until the promotion"
 	// resetAfterPromotion takes the place of copyAgain when nothing will be copied any more.
 	resetAfterPromotion = "if it was only tried here, stop its consumers, and give it those offsets with `millstream group reset`"
 )

@@ -12,7 +12,8 @@ package metasync
 //
 // A group may also have no mark, although it has offsets in the other cluster: a promotion cannot store one, and a group that appears
 // there afterwards is never copied. So each look reviews the groups that have offsets of a promoted topic here, and no recorded copy.
-// If the group has committed, only the other cluster can tell it from a new one, and so is asked.
+// If the group has committed, only the other cluster can tell it from a new one, and so is asked. A group that has offsets only there is
+// marked as early before it moves, because a way back would replace those offsets at its first commit here.
 //
 // The first review after the promotion must have a response. Without one, a group that has had no members is marked without copies:
 // nobody can tell. The task then repeats it for reviewRetries. A request cannot store that it has reviewed, so it doubts such commits
@@ -95,7 +96,7 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 		if w.byName[t.Name], w.marks[t.Name], watched[mark] = t, mark, true; !t.Mirrored() && w.memory.note(reviewKey(mark)) == reviewDue {
 			w.unreviewed[t.Name] = true
 		}
-		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.getsLaterReviews(t)
+		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.mayGainGroups(t)
 	}
 	marked := map[string]bool{}
 	for _, key := range w.memory.keys(prefixGroup) {
@@ -122,6 +123,29 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 func (w *lateWatch) getsLaterReviews(t mirror.Topic) bool {
 	note := w.memory.note(reviewKey(w.marks[t.Name]))
 	return w.env.Source != nil && t.Promotion != nil && !t.Promotion.Reverse && (note == reviewDue || note == reviewDone)
+}
+
+// mayGainGroups reports whether groups that appear in the other cluster may still move to a promoted topic.
+func (w *lateWatch) mayGainGroups(t mirror.Topic) bool {
+	isReversed := w.env.Source != nil && t.Promotion != nil && t.Promotion.Reverse && w.memory.has(reviewKey(w.marks[t.Name]))
+	return isReversed || w.getsLaterReviews(t)
+}
+
+// withGroupsThere adds the selected groups of the other cluster to some names. The status shows if that cannot be reached.
+func (w *lateWatch) withGroupsThere(ctx context.Context, names []string, marked int) []string {
+	if marked >= maxGroups || !slices.ContainsFunc(w.topics, w.mayGainGroups) {
+		return names
+	}
+	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
+	defer cancel()
+	groups, _ := listGroups(ctx, w.env.Source)
+	for _, g := range groups[:min(len(groups), maxGroups)] {
+		if !g.share && w.env.HasGroup(g.name) {
+			names = append(names, g.name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // endReviews leaves only those first reviews due that are to be repeated.
@@ -152,7 +176,7 @@ func (w *lateWatch) review(s *suspect, here mirror.Group, offsets []mirror.Group
 // readGroups looks at the groups whose groupKey is marked, or in a review at all.
 func (w *lateWatch) readGroups(ctx context.Context, marked map[string]bool) error {
 	names, unread := w.env.Target.Groups.List(ctx)
-	now := w.env.Task.Now()
+	names, now := w.withGroupsThere(ctx, names, len(marked)), w.env.Task.Now()
 	maps.DeleteFunc(w.reviewed, func(_ string, at time.Time) bool { return now.Sub(at) >= reviewInterval || len(w.unreviewed) > 0 })
 	names = slices.DeleteFunc(names, func(name string) bool {
 		isDue := w.reviewsAll && w.reviewed[name].IsZero()
@@ -203,7 +227,7 @@ func (w *lateWatch) storedMarks(group string) topicMarks {
 	return marks
 }
 
-// readThere returns the other cluster's offsets of the groups that have committed here, and whose copies may be unknown.
+// readThere returns the other cluster's offsets of the groups whose copies may be unknown, or that may have none.
 func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[string]sourceGroup {
 	var asked []sourceGroup
 	for _, g := range groups {
@@ -213,7 +237,10 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 			isFirst := w.unreviewed[o.Topic] && !g.OnlyMembersCommit && (o.Early || !marks[mark] || marks[latePrefix+mark])
 			return !o.Copied && (isFirst || w.getsLaterReviews(w.byName[o.Topic]) && !marks[mark] && !marks[earlyPrefix+mark])
 		}
-		if !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
+		offsets := offsetsByTopic(g)
+		mayBeNew := func(t mirror.Topic) bool { return w.awaitsMove(t, marks, offsets) }
+		isAsked := slices.ContainsFunc(g.Offsets, isReplaced) || slices.ContainsFunc(w.topics, mayBeNew)
+		if isAsked && !g.Reserved && !g.Share && w.env.HasGroup(g.Name) {
 			asked = append(asked, sourceGroup{name: g.Name, err: site.ErrOmitted})
 		}
 	}
@@ -229,14 +256,24 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 	return all
 }
 
+// awaitsMove reports whether a group has no offset here in a promoted topic, and would need those of the other cluster if it has any.
+func (w *lateWatch) awaitsMove(t mirror.Topic, marks topicMarks, offsets map[string][]mirror.GroupOffset) bool {
+	mark := w.marks[t.Name]
+	return len(offsets[t.Name]) == 0 && (!marks[mark] || marks[earlyPrefix+mark]) && w.mayGainGroups(t)
+}
+
 // check decides about each of a group's topics.
 func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 	marks, offsets := w.storedMarks(here.Name), offsetsByTopic(here)
-	before := maps.Clone(marks)
+	before, withOriginals := maps.Clone(marks), map[string]bool{}
+	for p := range there.offsets {
+		withOriginals[p.topic] = true
+	}
 	for _, t := range w.topics {
 		mark := w.marks[t.Name]
 		isReviewed := len(offsets[t.Name]) > 0 && (w.unreviewed[t.Name] || w.getsLaterReviews(t) && !marks[mark])
-		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && !isReviewed {
+		isUncopied := withOriginals[t.Name] && w.awaitsMove(t, marks, offsets)
+		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && !isReviewed && !isUncopied {
 			continue
 		}
 		key := copiesKey(mark, here.Name)
@@ -245,7 +282,9 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 		if l := w.late[here.Name]; l != nil {
 			s.learn(l)
 		}
-		if s.observe(offsets[t.Name]); w.unreviewed[t.Name] {
+		if s.observe(offsets[t.Name]); isUncopied {
+			s.awaitMove(there)
+		} else if w.unreviewed[t.Name] {
 			w.review(&s, here, offsets[t.Name], marks[mark], there)
 		} else if isReviewed && !s.early && s.reviewLater(there) {
 			marks[mark] = true // also if it has skipped nothing so far, as after a reset; it may then read on
@@ -256,7 +295,7 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 		}
 		if marks[latePrefix+mark], marks[earlyPrefix+mark] = s.late, s.early; s.late || s.early {
 			w.notes[key], w.kept[key] = s.note(), true
-			if !s.used && (len(offsets[t.Name]) > 0 || s.early && here.HasMembers) && !isOfTasks(here) {
+			if !s.used && (len(offsets[t.Name]) > 0 || s.early) && !isOfTasks(here) {
 				w.undecided.add(s.undecided(), here.Name)
 			}
 		} else {
@@ -311,7 +350,7 @@ func (w *lateWatch) judge(here mirror.Group, key string, s *suspect) {
 		if isTask && !seesReset {
 			warning.remedy += "; this warning ends when the mirror has run for an hour, even after that reset"
 		} else if isTask {
-			warning.remedy += "; this warning ends when the mirror sees that reset, or has run for an hour"
+			warning.remedy += "; this warning ends when the mirror sees that reset before they start, or has run for an hour"
 		}
 		w.issues.add(warning, here.Name)
 	}

@@ -346,7 +346,19 @@ func TestMembersWithoutACopy(t *testing.T) {
 		},
 		"paused until it has committed": func(w *world) { join(w); w.cutOver(mirror.Promotion{}) },
 		"paused until before that":      func(w *world) { join(w); w.cutOver(mirror.Promotion{}); w.refresh() },
-		"it appears afterwards":         func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); join(w) },
+		"it appears during the way back": func(w *world) {
+			w.cutOver(mirror.Promotion{Reverse: true})
+			w.refresh()
+			for _, offset := range []int64{3, 5} {
+				w.commit("g", "a", offset, "")
+				w.refresh()
+			}
+			w.healthy()
+			w.unwatched(w.request(), "group g: its consumers begin.*"+backToFive)
+			w.commitHere()
+			w.commit("g", "a", 20, "") // as the way back does
+		},
+		"it appears afterwards": func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); join(w) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newGroupWorld(t)
@@ -366,7 +378,7 @@ func TestMembersWithoutACopy(t *testing.T) {
 	}
 }
 
-// Goal: a group without a copy is not named if it is reset in time, or if a way back has committed it there. Method: it reads on afterwards.
+// Goal: a group without a copy is not named if it is reset in time, or if a way back has committed it there. Method: it reads on.
 func TestLaterReviewsSpare(t *testing.T) {
 	for name, event := range map[string]func(*world){
 		"a reset": func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); w.commit("g", "a", 5, "") },

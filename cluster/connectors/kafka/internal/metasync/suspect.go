@@ -135,6 +135,15 @@ func (s *suspect) reviewLater(there sourceGroup) (hasOriginals bool) {
 	return hasOriginals
 }
 
+// awaitMove takes a group that has offsets only in the other cluster.
+func (s *suspect) awaitMove(there sourceGroup) {
+	for p, original := range there.offsets {
+		if p.topic == s.topic.Name {
+			s.copies[p.number], s.early = original.offset, true
+		}
+	}
+}
+
 // isBack reports whether the group has committed at or below each of its copies, as after the reset. It then skips nothing.
 func (s *suspect) isBack() bool {
 	for n, copied := range s.copies {
@@ -194,7 +203,11 @@ func (s *suspect) warning() issue {
 // undecided is for a suspect that has not committed, while no task watches it.
 func (s *suspect) undecided() issue {
 	if s.early {
-		return withReset(startedEarly, *s)
+		return issue{
+			kind: kindGroup, what: "its consumers begin, or have begun, by auto.offset.reset in topic " + s.topic.Name + ", because its " +
+				"offsets were not copied in time",
+			remedy: "if it stays in the other cluster, or is meant to begin anew here, nothing is wrong; otherwise " + s.restart(),
+		}
 	}
 	return issue{
 		kind: kindGroup, what: "it has yet to commit in topic " + s.topic.Name + ", and may have been copied after later records; no task " +
