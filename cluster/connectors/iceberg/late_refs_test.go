@@ -1,16 +1,19 @@
 package iceberg
 
 import (
+	"errors"
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/state/objectstore"
 )
 
 // tagDuringExpiry tags the first snapshot just before the commit that expires it, which drops the tag as Apache's catalogs do. Then other
-// programs commit so often.
-func (w *world) tagDuringExpiry(a *attempt, laterCommits int) (tagged iceberg.Snapshot) {
+// programs commit so often. respond stands between the sink and that commit.
+func (w *world) tagDuringExpiry(a *attempt, laterCommits int, respond func(apply func() error) error) (tagged iceberg.Snapshot) {
 	a.deliver(w.record(0, "1", `{"n":0}`))
 	tagged = w.tables[orders].Snapshots[0]
 	a.deliver(w.record(0, "1", `{"n":1}`))
@@ -22,41 +25,100 @@ func (w *world) tagDuringExpiry(a *attempt, laterCommits int) (tagged iceberg.Sn
 		for range 1 + laterCommits {
 			w.keep(orders, &m)
 		}
-		return apply()
+		return respond(apply)
 	}
 	must(w.t, a.commit())
-	if _, kept := w.tables[orders].Snapshot(tagged.ID); kept {
-		w.t.Fatal("the snapshot has not expired")
-	}
+	w.now = w.now.Add(time.Minute) // for the backoff
 	return tagged
 }
 
-// Goal: the files of a snapshot that is tagged while it expires stay, over later expiries and attempts, until the warning's remedy.
-func TestTagDuringExpiry(t *testing.T) {
-	w := newWorld(t)
+func (w *world) startExternal() *attempt {
 	a := w.start(keyRetention, "1000")
-	tagged := w.tagDuringExpiry(a, 0)
-	a = w.start(keyRetention, "1000")
-	for range 15 { // these merge its file away
-		a.deliver(w.record(0, "1", `{"n":2}`))
+	a.env.External = true
+	return a
+}
+
+// outlasts checks that a snapshot has expired, and keeps its files while later commits merge them away and expire.
+func (a *attempt) outlasts(tagged iceberg.Snapshot) {
+	if _, kept := a.w.tables[orders].Snapshot(tagged.ID); kept {
+		a.w.t.Fatal("the snapshot has not expired")
 	}
-	for _, e := range w.entries(tagged, map[string]bool{}) {
-		w.object(e.File.URL)
+	for range 15 {
+		a.deliver(a.w.record(0, "1", `{"n":2}`))
 	}
-	a.expectWarning(`lost its tag or branch "audit"`)
-	m := *w.tables[orders].Metadata
+	for _, e := range a.w.entries(tagged, map[string]bool{}) {
+		a.w.object(e.File.URL)
+	}
+}
+
+// removeProperty follows a warning's remedy.
+func (a *attempt) removeProperty(name string) {
+	m := *a.w.tables[orders].Metadata
 	m.Properties = maps.Clone(m.Properties)
-	warning := a.Warnings()[0]
-	delete(m.Properties, warning[strings.LastIndexByte(warning, ' ')+1:])
-	w.keep(orders, &m)
-	must(t, a.commit())
+	delete(m.Properties, name)
+	a.w.keep(orders, &m)
+	must(a.w.t, a.commit())
 	a.expectWarning("")
 }
 
-// Goal: an expiry deletes nothing if the catalog no longer shows what has come before it.
+// Goal: the files of a snapshot that is tagged while it expires stay, over later expiries and attempts, until the warning's remedy.
+// Method: the expiry gets its response, loses it, or is applied only after the sink has given up and looked.
+func TestTagDuringExpiry(t *testing.T) {
+	for _, outcome := range []string{"confirmed", "lost", "late", "late, in the same attempt"} {
+		t.Run(outcome, func(t *testing.T) {
+			w := newWorld(t)
+			a, late := w.startExternal(), func() error { return nil }
+			tagged := w.tagDuringExpiry(a, 0, func(apply func() error) error {
+				switch outcome {
+				case "confirmed":
+					return apply()
+				case "lost":
+					must(t, apply())
+				default:
+					late = apply
+				}
+				return errors.New("no response")
+			})
+			if must(t, late()); outcome != "late, in the same attempt" {
+				a = w.startExternal()
+			}
+			must(t, a.commit())
+			a.outlasts(tagged)
+			a.expectWarning(`lost its tag or branch "audit"`)
+			warning := a.Warnings()[0]
+			a.removeProperty(warning[strings.LastIndexByte(warning, ' ')+1:])
+		})
+	}
+}
+
+// Goal: no expiry deletes anything once the catalog no longer shows what has come before one, until the warning's remedy.
 func TestExpiryWithoutHistory(t *testing.T) {
 	w := newWorld(t)
-	a := w.start(keyRetention, "1000")
-	w.entries(w.tagDuringExpiry(a, loggedFiles), map[string]bool{})
+	tagged := w.tagDuringExpiry(w.startExternal(), loggedFiles, func(apply func() error) error { return apply() })
+	a := w.startExternal()
+	a.outlasts(tagged)
 	a.expectWarning("does not show that no tag was set")
+	a.expectWarning("remove the table's property millstream.expiry;")
+	a.removeProperty("millstream.expiry")
+}
+
+// Goal: without a tag, a lost response leaves no warning, and later expiries delete their files, also in later attempts.
+func TestExpiryWithoutResponse(t *testing.T) {
+	w := newWorld(t)
+	a := w.startExternal()
+	a.deliver(w.record(0, "1", `{"n":0}`))
+	a.deliver(w.record(0, "1", `{"n":1}`))
+	second := w.tables[orders].Snapshots[1]
+	w.onCommit = func(apply func() error) error { return errors.Join(apply(), errors.New("no response")) }
+	must(t, a.commit())
+	w.onCommit = nil
+	for range 2 * loggedFiles {
+		a = w.startExternal()
+		must(t, a.commit())
+		a.deliver(w.record(0, "1", `{"n":2}`))
+		a.expectWarning("")
+	}
+	if _, err := objectstore.GetBytes(t.Context(), w.store, strings.TrimPrefix(second.ManifestList, root), 1<<20); err == nil {
+		t.Error("an expired snapshot keeps its files")
+	}
 }

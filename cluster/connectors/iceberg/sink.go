@@ -80,7 +80,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.env = table.Env{
 		Index: &table.Index{Open: s.services.OpenIndex}, Cluster: s.task.ClusterID, Connector: s.task.Connector, Codec: c[keyCodec],
-		TargetBytes: int64(c.Int(keyTargetBytes)), Retention: c.Duration(keyRetention), RemoveOrphans: !rest.Configured(c),
+		TargetBytes: int64(c.Int(keyTargetBytes)), Retention: c.Duration(keyRetention), External: rest.Configured(c),
 		Now: s.task.Now, Logger: s.task.Logger,
 	}
 	ofCatalog := s.task

@@ -9,6 +9,7 @@ package table
 //     that are less than a day older than the table's metadata file. Both times are from the store's clock.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,18 +95,27 @@ func (t *Table) expire(ctx context.Context) error {
 	if err := t.follow(ctx, now, err); err != nil {
 		return err
 	}
+	if err := t.checkExpiry(ctx); err != nil { // one without a response may have been applied since
+		return err
+	}
 	before := t.base
 	if due = dueSnapshots(before.Metadata, t.env.Retention, t.env.Now()); len(due) == 0 {
 		return nil
 	}
-	now, err = t.env.Catalog.Commit(ctx, before, iceberg.Change{Expired: due})
-	if errors.Is(err, iceberg.ErrConflict) {
+	change := iceberg.Change{Expired: due}
+	if t.env.External && t.unchecked == nil {
+		change.Properties = map[string]string{expiryProperty: cmp.Or(before.MetadataFile, "unknown")}
+	}
+	now, failure := t.env.Catalog.Commit(ctx, before, change)
+	if errors.Is(failure, iceberg.ErrConflict) {
 		return nil
+	} else if failure != nil { // it may have been applied, and the metadata log shows that only for a while
+		now, err = t.env.Catalog.Load(ctx, t.Name)
 	}
 	if err = t.follow(ctx, now, err); err == nil {
-		err = t.spareLateRefs(ctx, before)
+		err = t.checkExpiry(ctx)
 	}
-	if err == nil {
+	if err = cmp.Or(err, failure); err == nil && t.unchecked == nil {
 		err = t.removeFilesOf(ctx, slices.DeleteFunc(slices.Clone(before.Snapshots), func(s iceberg.Snapshot) bool {
 			_, kept := t.base.Snapshot(s.ID)
 			return kept || !slices.Contains(due, s.ID)
@@ -153,7 +163,7 @@ func (t *Table) removeOrphans(ctx context.Context) error {
 	if now := t.env.Now(); t.orphansAt.IsZero() {
 		t.orphansAt = now.Add(orphanAge / 24) // not at each start, but also in a task that never runs for a day
 	}
-	if !t.env.RemoveOrphans || t.env.Now().Before(t.orphansAt) {
+	if t.env.External || t.env.Now().Before(t.orphansAt) {
 		return nil
 	}
 	orphans, err := t.findOrphans(ctx)

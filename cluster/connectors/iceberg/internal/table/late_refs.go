@@ -6,6 +6,9 @@ package table
 //
 // So before anything is deleted, the writer reads the versions that the metadata log has after the one that it had loaded. A snapshot that
 // one of their refs names gets a property, which keeps its files and is a warning until a user removes it.
+//
+// The response of an expiry may be lost, or its task may end. So the expiry itself stores which version it began with, and whoever finds
+// that property without the result of its check deletes nothing before making the check.
 
 import (
 	"bytes"
@@ -23,8 +26,12 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
 
-// sparedPrefix and a snapshot's ID name the property with its sparedSnapshot.
-const sparedPrefix = "millstream.spared-snapshot-"
+const (
+	// sparedPrefix and a snapshot's ID name the property with its sparedSnapshot.
+	sparedPrefix = "millstream.spared-snapshot-"
+	// expiryProperty has the metadata file with which the last expiry began. checkedProperty gets the same value after the check.
+	expiryProperty, checkedProperty = "millstream.expiry", "millstream.checked-expiry"
+)
 
 // sparedSnapshot is stored.
 type sparedSnapshot struct {
@@ -68,45 +75,88 @@ func (t *Table) LostRefs() (all []string) {
 	return all
 }
 
-// spareLateRefs follows an expiry that began with before. After an error, nothing may be deleted.
-func (t *Table) spareLateRefs(ctx context.Context, before *iceberg.Table) error {
-	spared := map[string]string{}
-	spare := func(refs map[string]iceberg.Ref, file string) {
-		for _, name := range slices.Sorted(maps.Keys(refs)) {
-			id := refs[name].SnapshotID
-			s, had := before.Snapshot(id)
-			if _, has := t.base.Snapshot(id); had && !has {
-				text, _ := json.Marshal(sparedSnapshot{name, s.ManifestList, file}) // it has only strings
-				spared[sparedPrefix+strconv.FormatInt(id, 10)] = string(text)
-			}
-		}
-	}
-	spare(t.base.Refs, before.MetadataFile) // some catalogs keep a ref without its snapshot
-	history := t.base.MetadataLog
-	at := slices.IndexFunc(history, func(e iceberg.MetadataEntry) bool { return e.File == before.MetadataFile })
-	if at < 0 {
-		return errors.New("their files are not deleted, because the table's metadata-log does not show that no tag was set meanwhile: " +
-			"raise its property write.metadata.previous-versions-max, or set maintenance=false and let the catalog maintain it")
-	}
-	for _, e := range history[at+1:] {
-		refs, err := t.refsIn(ctx, e.File)
-		if err != nil {
-			return fmt.Errorf("look for tags that were set meanwhile: %w", err)
-		}
-		spare(refs, e.File)
-	}
-	if len(spared) == 0 {
+// checkExpiry spares what the last expiry has taken from a ref, unless that is done. It sets t.unchecked.
+func (t *Table) checkExpiry(ctx context.Context) error {
+	began := t.base.Properties[expiryProperty]
+	if began == "" || began == t.base.Properties[checkedProperty] || began == t.Properties[checkedProperty] {
+		t.unchecked = nil
 		return nil
 	}
-	maps.Copy(t.Properties, spared) // for the next commit, if this one fails
-	now, err := t.env.Catalog.Commit(ctx, t.base, iceberg.Change{Properties: spared})
-	if err = t.follow(ctx, now, err); err == nil {
-		maps.DeleteFunc(t.Properties, func(property, _ string) bool { return spared[property] != "" })
+	spared, err := t.findLateRefs(ctx, began)
+	if err != nil {
+		t.unchecked = fmt.Errorf("no file is deleted, because a tag or branch may have been lost while the sink expired snapshots: %w. "+
+			"If you miss none, remove the table's property %s; or set maintenance=false and let the catalog maintain it", err, expiryProperty)
+		return nil
 	}
-	return err
+	if len(spared) > 0 {
+		spared[checkedProperty] = began
+		now, err := t.env.Catalog.Commit(ctx, t.base, iceberg.Change{Properties: spared})
+		if err = t.follow(ctx, now, err); err != nil {
+			t.unchecked = errors.New("no file is deleted until the table has a note of a lost tag or branch")
+			return fmt.Errorf("keep the files of a lost tag or branch: %w", err)
+		}
+	}
+	t.Properties[checkedProperty], t.unchecked = began, nil // the next commit stores it
+	return nil
 }
 
-func (t *Table) refsIn(ctx context.Context, metadataFile string) (map[string]iceberg.Ref, error) {
+// findLateRefs returns the properties for the snapshots that lost a ref in the expiry that began with a metadata file.
+func (t *Table) findLateRefs(ctx context.Context, began string) (map[string]string, error) {
+	history := t.base.MetadataLog
+	at := slices.IndexFunc(history, func(e iceberg.MetadataEntry) bool { return e.File == began })
+	if at < 0 {
+		return nil, errors.New("the table's metadata-log does not show that no tag was set meanwhile, " +
+			"so raise its property write.metadata.previous-versions-max")
+	}
+	after, named := t.base.Metadata, map[int64]sparedSnapshot{}
+	for _, e := range history[at+1:] {
+		m, err := t.readMetadata(ctx, e.File)
+		if err != nil {
+			return nil, fmt.Errorf("look for tags that were set meanwhile: %w", err)
+		}
+		if m.Properties[expiryProperty] == began {
+			after = m
+			break
+		}
+		noteRefs(named, m.Refs, m, e.File)
+	}
+	if hasDanglingRef(after) {
+		m, err := t.readMetadata(ctx, began)
+		if err != nil {
+			return nil, fmt.Errorf("look for the snapshot of a tag: %w", err)
+		}
+		noteRefs(named, after.Refs, m, began)
+	}
+	spared := map[string]string{}
+	for id, s := range named {
+		if _, kept := after.Snapshot(id); !kept {
+			text, _ := json.Marshal(s) // it has only strings
+			spared[sparedPrefix+strconv.FormatInt(id, 10)] = string(text)
+		}
+	}
+	return spared, nil
+}
+
+// noteRefs adds the snapshots of a metadata file that refs name.
+func noteRefs(named map[int64]sparedSnapshot, refs map[string]iceberg.Ref, m *iceberg.Metadata, file string) {
+	for _, name := range slices.Sorted(maps.Keys(refs)) {
+		if s, ok := m.Snapshot(refs[name].SnapshotID); ok {
+			named[s.ID] = sparedSnapshot{name, s.ManifestList, file}
+		}
+	}
+}
+
+// hasDanglingRef is for the catalogs that keep a ref without its snapshot.
+func hasDanglingRef(m *iceberg.Metadata) bool {
+	for _, ref := range m.Refs {
+		if _, ok := m.Snapshot(ref.SnapshotID); !ok {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *Table) readMetadata(ctx context.Context, metadataFile string) (*iceberg.Metadata, error) {
 	content, err := t.get(ctx, metadataFile)
 	if err == nil && bytes.HasPrefix(content, []byte("\x1f\x8b")) { // write.metadata.compression-codec=gzip
 		var r io.Reader
@@ -117,9 +167,5 @@ func (t *Table) refsIn(ctx context.Context, metadataFile string) (map[string]ice
 	if err != nil {
 		return nil, err
 	}
-	m, err := iceberg.ParseMetadata(content)
-	if err != nil {
-		return nil, err
-	}
-	return m.Refs, nil
+	return iceberg.ParseMetadata(content)
 }

@@ -26,6 +26,7 @@ type upkeep struct {
 	retryAt   time.Time
 	orphansAt time.Time // when they are next looked for
 	unproven  error     // why the last search has deleted none
+	unchecked error     // why expiry may delete nothing; see checkExpiry
 }
 
 // Maintain merges files, expires snapshots and deletes unreferenced files, as far as that is due. It does nothing while rows are
@@ -34,7 +35,7 @@ func (t *Table) Maintain(ctx context.Context) error {
 	if t.base == nil || t.dirty || t.env.Now().Before(t.retryAt) {
 		return nil
 	}
-	err := errors.Join(t.merge(ctx), t.expire(ctx), t.removeOrphans(ctx))
+	err := errors.Join(t.checkExpiry(ctx), t.merge(ctx), t.expire(ctx), t.removeOrphans(ctx))
 	if _, unusable := errors.AsType[*Unusable](err); unusable || errors.Is(err, ErrReplaced) || ctx.Err() != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func (t *Table) Maintain(ctx context.Context) error {
 }
 
 // Trouble returns why maintenance does not work, or nil.
-func (t *Table) Trouble() error { return errors.Join(t.failure, t.unproven) }
+func (t *Table) Trouble() error { return errors.Join(t.failure, t.unproven, t.unchecked) }
 
 func (t *Table) merge(ctx context.Context) error {
 	for range maxRounds {

@@ -20,9 +20,9 @@ type Env struct {
 	Cluster, Connector string
 	Codec              string // a key of datafile.Codecs
 
-	TargetBytes   int64         // of a merged file
-	Retention     time.Duration // of snapshots
-	RemoveOrphans bool          // only the sink writes below a table's location
+	TargetBytes int64         // of a merged file
+	Retention   time.Duration // of snapshots
+	External    bool          // other programs may set tags, and write below a table's location
 
 	Now    func() time.Time
 	Logger *slog.Logger
