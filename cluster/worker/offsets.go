@@ -77,6 +77,9 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 		if err != nil {
 			return "", err
 		}
+		remark += w.keptRowsRemark(ctx, d, func(p connect.Partition) bool {
+			return slices.ContainsFunc(to.Sink, func(to connect.Place) bool { return to.Partition == p && to.Offset <= 0 })
+		})
 		if err := runner.AlterPositions(ctx, w.bare(d), to); err != nil {
 			return "", err
 		}
@@ -97,11 +100,27 @@ func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) 
 		if err := w.forget(ctx, d); err != nil {
 			message = "The offsets for this connector have been reset, but " + err.Error()
 		}
+		message += w.keptRowsRemark(ctx, d, func(connect.Partition) bool { return true })
 		if err := w.deletePositions(ctx, d); err != nil {
 			return "", err
 		}
 		return message, w.forgetCopies(ctx, d, func(string) bool { return true })
 	})
+}
+
+// keptRowsRemark precedes the reset of some partitions. The tasks of a sink then take its target for empty, so they cannot warn.
+func (w *Worker) keptRowsRemark(ctx context.Context, d *defined, isReset func(connect.Partition) bool) string {
+	if d.Way != waySink {
+		return ""
+	}
+	at, _ := runner.ReadPositions(ctx, w.bare(d)) // the reset meets the same error
+	for _, p := range at.Sink {
+		if t, ok := w.ports.Port.Table().Topic(p.Topic); ok && t.Config.Compact && p.Offset > 0 && isReset(p.Partition) {
+			return "; unless you empty the target, it may keep deleted rows of compacted topics such as " + p.Topic +
+				", whose expired tombstones are not delivered"
+		}
+	}
+	return ""
 }
 
 func (w *Worker) whileStopped(

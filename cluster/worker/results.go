@@ -51,7 +51,7 @@ func (w *Worker) rowsFor(s *setup, t connect.Task) func(topic string) runner.Row
 	return func(topic string) runner.RowReader {
 		r, err := describe(topic)
 		if err != nil {
-			return func(_, _ []byte, _ []record.Header) (k, v data.Value, _ error) { return k, v, err }
+			return func(_, _ []byte, _ []record.Header) (k, v data.Value, _ bool, _ error) { return k, v, false, err }
 		} else if r == nil {
 			delete(byTopic, topic)
 			return nil
@@ -66,8 +66,8 @@ func (w *Worker) rowsFor(s *setup, t connect.Task) func(topic string) runner.Row
 // rowReader gives the key the key columns, and the value all columns.
 func rowReader(r *statements.Output) runner.RowReader {
 	if r.Err != nil {
-		return func(_, _ []byte, _ []record.Header) (k, v data.Value, err error) {
-			return k, v, fmt.Errorf("%w: this node cannot read the results of SQL in the topic: %w", serde.ErrUnusable, r.Err)
+		return func(_, _ []byte, _ []record.Header) (k, v data.Value, _ bool, err error) {
+			return k, v, false, fmt.Errorf("%w: this node cannot read the results of SQL in the topic: %w", serde.ErrUnusable, r.Err)
 		}
 	}
 	columns, keySchema, valueSchema := r.Reader.Columns, &data.Schema{Type: data.TypeStruct}, &data.Schema{Type: data.TypeStruct}
@@ -78,10 +78,10 @@ func rowReader(r *statements.Output) runner.RowReader {
 			keySchema.Fields = append(keySchema.Fields, f)
 		}
 	}
-	return func(key, value []byte, headers []record.Header) (k, v data.Value, err error) {
-		values, err := r.Reader.ReadWithHeaders(key, value, headers)
+	return func(key, value []byte, headers []record.Header) (k, v data.Value, dayFirst bool, err error) {
+		values, dayFirst, err := r.Reader.ReadNoting(key, value, headers)
 		if err != nil {
-			return k, v, err
+			return k, v, false, err
 		}
 		var keys, all data.Object
 		for i, c := range columns {
@@ -97,7 +97,7 @@ func rowReader(r *statements.Output) runner.RowReader {
 		if value != nil {
 			v = data.Value{Schema: valueSchema, Tree: all}
 		}
-		return k, v, nil
+		return k, v, dayFirst, nil
 	}
 }
 

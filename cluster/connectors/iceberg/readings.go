@@ -6,6 +6,8 @@ package iceberg
 //	the reading is new, because    the table warns
 //	a user has set the offsets     at the first record that it gets again; offsets that are set unchanged accept the table as it is
 //	the topic was created again    at once, if it is upserted: nothing will delete the rows of the former topic
+//
+// If compaction has left no record to get again, the task warns of expired tombstones; see KeepsRowsOf.
 
 import (
 	"fmt"
@@ -51,6 +53,16 @@ func (t *target) resume() {
 		t.Ledger.Resets++
 	}
 	t.dropFormerTopics()
+}
+
+// KeepsRowsOf implements history.RowKeeper.
+func (s *sink) KeepsRowsOf(p connect.Partition) bool {
+	for _, t := range s.targets {
+		if at := t.progress[p]; at != nil && at.former > 0 && t.Ledger.Upsert && !t.IsEmpty() {
+			return true
+		}
+	}
+	return false
 }
 
 // warnOfReset gives each reset a warning of its own, since the user may have accepted an earlier one.

@@ -61,6 +61,7 @@ var (
 	_ connect.Holder        = (*sink)(nil)
 	_ connect.Skipper       = (*sink)(nil)
 	_ history.ReceiptKeeper = (*sink)(nil)
+	_ history.RowKeeper     = (*sink)(nil)
 	_ history.Spreader      = (*sink)(nil)
 )
 

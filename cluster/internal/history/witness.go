@@ -28,6 +28,12 @@ type Spreader interface {
 	Spreads() bool
 }
 
+// RowKeeper is a connect.Bookkeeper that knows whether its target was emptied when the sink's offsets were reset.
+type RowKeeper interface {
+	// KeepsRowsOf reports whether the target has rows from an earlier reading of a partition, which tombstones would delete. It does no I/O.
+	KeepsRowsOf(p connect.Partition) bool
+}
+
 // ReceiptKeeper is a connect.Bookkeeper that can tell from a short text whether its target still has what it has written. The text is
 // committed with a partition's offset, and ends with its reading: when a user sets the offset, or the topic is recreated.
 type ReceiptKeeper interface {

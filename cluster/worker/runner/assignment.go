@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/origin"
+	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -35,6 +36,10 @@ type part struct {
 	failing time.Time           // since when fetches have failed
 	rows    RowReader           // as of the last fetch that brought records
 	lineage
+
+	atStart      bool // the plugin was opened at the start of the log
+	assumesEmpty bool // its tombstoneNote was taken then, for an empty target
+	withheld     withheld
 
 	pendingDrops []pendingDrop // that the durable offset has not passed
 
@@ -141,7 +146,10 @@ func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
 	f.describe(r)
 	var err error
 	if f.part.rows != nil {
-		r.Key, r.Value, err = f.part.rows(f.Key, f.Value, f.Headers)
+		var dayFirst bool
+		if r.Key, r.Value, dayFirst, err = f.part.rows(f.Key, f.Value, f.Headers); dayFirst {
+			f.part.dayFirstAt = s.Task.Now().Unix()
+		}
 		return recordError{stageValue, err}
 	}
 	if f.Key != nil {
@@ -153,6 +161,16 @@ func (s *taskEnv) decode(f *fetched, r *connect.Record) recordError {
 		r.Value, err = s.Value.Decode(topic, f.Value)
 	}
 	return recordError{stageValue, err}
+}
+
+// dayFirstWarnings has a warning for each topic in which a RowReader has recently met such a date.
+func (k *sink) dayFirstWarnings() (all []string) {
+	for _, p := range k.parts {
+		if k.isRecent(p.dayFirstAt) {
+			all = append(all, "in topic "+p.topic.Name+", "+pgtext.DayFirstWarning+". Check the dates that the target has got")
+		}
+	}
+	return slices.Compact(all)
 }
 
 // fetcher reads committed records of some partitions, one response ahead of its caller.
@@ -266,6 +284,7 @@ func (f *fetcher) take(ctx context.Context) (results []fetchResult, err error) {
 		}
 		h := fetchResult{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon, memory: f.memory}
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
+		p.withheld.note(a, f.Task.Now)
 		if len(a.Batches) > 0 {
 			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
 			some = true

@@ -89,8 +89,9 @@ type Attempt struct {
 	Committed func()
 }
 
-// RowReader reads the results of SQL with the types of the catalog. Errors are as those of a connect.Converter.
-type RowReader func(key, value []byte, headers []record.Header) (k, v data.Value, err error)
+// RowReader reads the results of SQL with the types of the catalog. dayFirst means that it has read a date's text with the day
+// first. Errors are as those of a connect.Converter.
+type RowReader func(key, value []byte, headers []record.Header) (k, v data.Value, dayFirst bool, err error)
 
 // ErrTooLarge is in the chain of the error about a record that its topic does not take.
 var ErrTooLarge = errors.New("the record is too large")

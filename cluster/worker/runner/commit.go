@@ -58,6 +58,8 @@ const (
 	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
 	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
 	growthForm  = " partitions=%d reordered=%d"
+	expiryForm  = " began=%d cleaned=%d expired=%d stale=%t"
+	dayFirstKey = " dayfirst="
 	missedKey   = " missed="
 	receiptKey  = " receipt="
 	incidentKey = " incidents="
@@ -73,6 +75,12 @@ func (n note) String() string {
 	}
 	if n.partitions > 0 {
 		optional += fmt.Sprintf(growthForm, n.partitions, n.reordered)
+	}
+	if n.tombstoneNote != (tombstoneNote{}) {
+		optional += fmt.Sprintf(expiryForm, n.beganWith, n.cleaned, n.expired, n.lacksDeletes)
+	}
+	if n.dayFirstAt > 0 {
+		optional += fmt.Sprintf("%s%d", dayFirstKey, n.dayFirstAt)
 	}
 	if n.receipt != "" {
 		optional += receiptKey + n.receipt
@@ -98,6 +106,12 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 		}
 		if i := strings.Index(text, " partitions="); i >= 0 && err == nil {
 			_, err = fmt.Sscanf(text[i:], growthForm, &n.partitions, &n.reordered)
+		}
+		if i := strings.Index(text, " began="); i >= 0 && err == nil {
+			_, err = fmt.Sscanf(text[i:], expiryForm, &n.beganWith, &n.cleaned, &n.expired, &n.lacksDeletes)
+		}
+		if _, at, ok := strings.Cut(text, dayFirstKey); ok && err == nil {
+			_, err = fmt.Sscanf(at, "%d", &n.dayFirstAt)
 		}
 		if _, missed, ok := strings.Cut(text, missedKey); ok && err == nil {
 			_, err = fmt.Sscanf(missed, "%d", &n.missed)
@@ -262,8 +276,9 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 		n, ours := noteOf(now)
 		offsetDiffers := max(now.Offset, 0) != p.durable
 		noteDiffers := !ours || n.reading != p.reading || n.lineage != p.lineage
-		// A partition at offset 0 gets no commit just for its note, unless the plugin needs the same reading in the next attempt.
-		needsNote := now.Offset >= 0 || isBookkeeper
+		// A partition at offset 0 gets no commit just for its note, unless the plugin needs the same reading in the next attempt,
+		// or gets rows of a compacted topic.
+		needsNote := now.Offset >= 0 || isBookkeeper || p.beganWith > 0
 		if offsetDiffers || noteDiffers && needsNote {
 			o := offsetOf(p.name(), p.durable)
 			o.Metadata = note{k.Epoch, p.topic.ID.String(), p.reading, p.durable, p.lineage}.String()

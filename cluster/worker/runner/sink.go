@@ -116,6 +116,9 @@ func (k *sink) run() error {
 	if err := k.resume(k.attemptCtx); err != nil {
 		return err
 	}
+	if err := k.resumeTombstones(k.attemptCtx); err != nil {
+		return err
+	}
 	k.resumeDrops()
 	k.findUnorderedBacklogs()
 	k.reportInputs()
@@ -214,6 +217,9 @@ func (k *sink) pump() error {
 		if err := k.reassigned(); err != nil { // the results may be from after a growth
 			return err
 		}
+		if err := k.checkTombstones(results); err != nil {
+			return err
+		}
 		if err := k.commitFetched(results); err != nil {
 			return err
 		}
@@ -267,11 +273,13 @@ func (k *sink) settle() error {
 			to = min(to, first)
 		}
 		k.advance(p, to)
-		lag += int64(max(0, p.end-p.done))
+		lag += p.lag()
 	}
 	k.reportInputs()
 	k.reportCopies(nil)
-	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(), k.growthWarnings(), k.reorderWarnings())
+	k.noteKeptRows()
+	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(), k.growthWarnings(), k.reorderWarnings(),
+		k.tombstoneWarnings(), k.withheldWarnings(), k.dayFirstWarnings())
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
 	}

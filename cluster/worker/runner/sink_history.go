@@ -46,10 +46,12 @@ type lineage struct {
 	fetched     record.Offset // how far the target may have records that a power cut can take; see commitFetched
 	sentBound
 	growthNote
-	incidents string        // see keepIncident
-	receipt   string        // see history.ReceiptKeeper
-	missed    record.Offset // earlier records were deleted before the sink read them; see checkGaps
-	drops     task.Drops    // before the offset, without a cause; see keepDrops
+	tombstoneNote
+	dayFirstAt int64         // when a RowReader last met such a date, in Unix seconds
+	incidents  string        // see keepIncident
+	receipt    string        // see history.ReceiptKeeper
+	missed     record.Offset // earlier records were deleted before the sink read them; see checkGaps
+	drops      task.Drops    // before the offset, without a cause; see keepDrops
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
@@ -82,6 +84,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 	p.leaderEpoch, p.cluster = l.Epoch, cluster
 	if forked {
 		p.forkAt(fork, now)
+		p.cleaned, p.expired = 0, min(p.expired, fork) // the new history has its own compactions
 		p.next = min(p.next, max(fork, l.Start))
 	} else if n.leaderEpoch == 0 {
 		err = p.inferLineage(l, clusterID, ours, now)
@@ -90,7 +93,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		p.next = l.Start
 		p.miss(l.Start)
 	}
-	p.done, p.durable = p.next, p.next
+	p.done, p.durable, p.atStart = p.next, p.next, p.next <= l.Start
 	return err
 }
 
@@ -127,7 +130,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 	for _, p := range k.parts {
 		_, there := k.Port.Table().TopicByID(p.topic.ID)
 		n := p.lineageNote()
-		n.fetched, n.sentBound, n.incidents, n.drops = 0, sentBound{}, "", task.Drops{} // they would double the commits
+		n.fetched, n.sentBound, n.incidents, n.drops, n.dayFirstAt = 0, sentBound{}, "", task.Drops{}, 0 // they would double the commits
 		if there && n != p.copied && (p.leaderEpoch >= history.Gap || p.branch.ID != "" || p.inferred) {
 			o := offsetOf(p.name(), -1)
 			o.Metadata = n.String()
@@ -147,7 +150,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 // accepts the records that the sink has missed.
 func (p *part) lineageNote() note {
 	n := note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
-	n.missed, n.growthNote, n.receipt = 0, growthNote{}, ""
+	n.missed, n.lacksDeletes, n.growthNote, n.receipt = 0, false, growthNote{}, ""
 	return n
 }
 

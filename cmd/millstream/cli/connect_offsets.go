@@ -99,7 +99,10 @@ func resetTopics(ctx context.Context, cl *connectors.Client, name string, topics
 		}
 	}
 	if found != nil {
-		_, err = cl.AlterOffsets(ctx, name, deletions)
+		said, err = cl.AlterOffsets(ctx, name, deletions)
+		if _, remark, ok := strings.Cut(said, "; "); ok {
+			lines = append(lines, remark)
+		}
 	}
 	return strings.Join(lines, "; "), err
 }

@@ -1,10 +1,12 @@
 package source
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	records "github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -20,10 +22,28 @@ type RecordReader struct {
 	session    bool
 	fine       fineColumns
 	documents  documents
+	refusing   *RecordReader // refuses a date that begins with the day; nil: there are no dates
 }
 
 // NewRecordReader returns a reader for a source. Its errors are those of Source.Check.
 func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err error) {
+	if r, err = newRecordReader(s, formats); err != nil {
+		return r, err
+	}
+	hasDates := false
+	s.Columns = slices.Clone(s.Columns)
+	for i, c := range s.Columns {
+		if refusing, has := row.RefusingDayFirst(c.Type); has {
+			s.Columns[i].Type, hasDates = refusing, true
+		}
+	}
+	if hasDates {
+		r.refusing, err = newRecordReader(s, formats)
+	}
+	return r, err
+}
+
+func newRecordReader(s Source, formats format.Formats) (r *RecordReader, err error) {
 	if err := s.Check(formats); err != nil {
 		return nil, err
 	}
@@ -66,6 +86,19 @@ func (r *RecordReader) ReadWithHeaders(k, value []byte, headers []records.Header
 		r.documents.restore(headers, values)
 	}
 	return values, err
+}
+
+// ReadNoting is ReadWithHeaders, and also reports whether the record has a date for which row.BeginsWithDay holds.
+//
+// Unstable: it is for the engine's sinks.
+func (r *RecordReader) ReadNoting(k, value []byte, headers []records.Header) (_ row.Row, dayFirst bool, _ error) {
+	if r.refusing != nil {
+		if values, err := r.refusing.ReadWithHeaders(k, value, headers); err == nil || errors.Is(err, serde.ErrUnavailable) {
+			return values, false, err
+		}
+	}
+	values, err := r.ReadWithHeaders(k, value, headers) // the first error may be that of another reading, as of a wrapped key
+	return values, err == nil && r.refusing != nil, err
 }
 
 // Read returns a value for each of Columns. The columns of a null key or a null value are NULL.
