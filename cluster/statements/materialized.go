@@ -80,7 +80,13 @@ func (b *binder) fresh(topic string) (bool, error) {
 }
 
 // offsets lists an offset for each partition of a topic, and none if an earlier step is still to create it.
-func (b *binder) offsets(topic string, atMs int64) (t broker.Topic, all []record.Offset, _ error) {
+func (b *binder) offsets(topic string, atMs int64) (broker.Topic, []record.Offset, error) {
+	ctx, cancel := context.WithTimeout(b.sampler.ctx, requestTime)
+	defer cancel()
+	return b.offsetsBy(ctx, topic, atMs)
+}
+
+func (b *binder) offsetsBy(ctx context.Context, topic string, atMs int64) (t broker.Topic, all []record.Offset, _ error) {
 	t, _ = b.ports.Port.Topic(engineCaller, broker.TopicRef{Name: topic})
 	var ask []client.OffsetQuery
 	for p := range record.Partition(len(t.Partitions)) {
@@ -89,8 +95,6 @@ func (b *binder) offsets(topic string, atMs int64) (t broker.Topic, all []record
 	if len(ask) == 0 {
 		return t, nil, nil
 	}
-	ctx, cancel := context.WithTimeout(b.sampler.ctx, requestTime)
-	defer cancel()
 	answers, err := b.ports.Client.Offsets(ctx, ask...)
 	for _, a := range answers {
 		all, err = append(all, a.Offset), cmp.Or(err, a.Err)

@@ -5,8 +5,10 @@ package statements
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
@@ -62,9 +64,13 @@ func (b *binder) warnOfOtherTopic(old, next *source) {
 }
 
 // isEmpty reports whether a topic is known to have no records.
-func (b *binder) isEmpty(topic string) bool {
-	_, starts, errStarts := b.offsets(topic, client.TimestampEarliest)
-	_, ends, err := b.offsets(topic, client.TimestampLatest)
+func (b *binder) isEmpty(topic string) bool { return b.isEmptyWithin(topic, requestTime) }
+
+func (b *binder) isEmptyWithin(topic string, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(b.sampler.ctx, limit)
+	defer cancel()
+	_, starts, errStarts := b.offsetsBy(ctx, topic, client.TimestampEarliest)
+	_, ends, err := b.offsetsBy(ctx, topic, client.TimestampLatest)
 	return cmp.Or(errStarts, err) == nil && slices.Equal(starts, ends)
 }
 
@@ -175,8 +181,7 @@ func (b *binder) knowsDropped(old, next *source) bool {
 	if old != nil && old.Topic == next.Topic && old.DroppedKnown && len(fieldsBeyond(old, next)) == 0 { // Dropped has only whole columns
 		return true
 	}
-	records, err := b.sampler.newest(next.Topic, fitTime) // it gives up on an unavailable topic sooner than isEmpty
-	return err == nil && len(records) == 0 && b.isEmpty(next.Topic)
+	return b.isEmptyWithin(next.Topic, time.Second) // a doubt costs only a later notice
 }
 
 // addedColumns lists the new columns that are known to have been dropped, and the others.
@@ -245,8 +250,9 @@ func fieldsBeyond(s, other *source) (paths []string) {
 	return paths
 }
 
+// clearingAdvice spares a topic that was not created for the table, since the values may be those of another producer.
 func clearingAdvice(s *source, columns []string) string {
-	if !s.updatable() {
+	if !s.updatable() || !s.OwnsTopic {
 		return "give the new column another name"
 	}
 	var assignments []string

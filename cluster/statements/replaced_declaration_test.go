@@ -342,10 +342,14 @@ func TestUnrecordedColumnsGetNotice(t *testing.T) {
 		w.do("DROP TABLE adopted;" + declare("adopted", ""))
 		for _, name := range []string{"earlier", "adopted"} {
 			w.equal(w.do(declare(name, "")).Notes, "[]")
-			w.has(w.do(declare(name, ", b INT")).Notes, notice, "UPDATE "+name+" SET b = DEFAULT")
-			w.do("UPDATE " + name + " SET b = DEFAULT")
-			w.rows("SELECT b FROM "+name, "[null]")
+			w.has(w.do(declare(name, ", b INT")).Notes, notice, "give the new column another name") // the values may be a producer's
 		}
+		w.do(inPostgres + "CREATE TABLE owned (id INT PRIMARY KEY, a INT, b INT); INSERT INTO owned VALUES (1, 2, 3)")
+		w.do(inPostgres + "CREATE OR REPLACE TABLE owned (id INT PRIMARY KEY, a INT)")
+		w.ok(statements.ForgetDropped(w.ctx, w.m.SQL(), "owned"))
+		w.has(w.do(inPostgres+"CREATE OR REPLACE TABLE owned (id INT PRIMARY KEY, a INT, b INT)").Notes, notice, "UPDATE owned SET b = DEFAULT")
+		w.do("UPDATE owned SET b = DEFAULT")
+		w.rows("SELECT b FROM owned", "[null]")
 		w.equal(w.do(declare("recorded", ", c INT")).Notes, "[]")
 
 		nested := func(fields string) []string {
