@@ -85,6 +85,9 @@ func isWholeState(s format.Spec, c row.Column) bool {
 	return s.Unwrapped || c.Type.Kind == row.JSON && strings.EqualFold(c.Name, stateColumn)
 }
 
+// ReportsDayFirst marks a format whose readers return row.ErrDayFirst.
+func (actorFormat) ReportsDayFirst() {}
+
 // Reader implements format.Format.
 func (toJSON actorFormat) Reader(s format.Spec, slots []int) (format.Reader, error) {
 	if s.IsKey {

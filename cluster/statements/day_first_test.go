@@ -12,7 +12,10 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/schemaformat"
 	"github.com/millstream-io/millstream/state/schema/languages"
+	"github.com/millstream-io/millstream/state/serde/registered"
+	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 // beginsWithDay has spellings of the 13th of January or the first of February.
@@ -116,6 +119,7 @@ func TestDayFirstInStoredQueries(t *testing.T) {
 			"derived":  "CREATE OR REPLACE STREAM derived AS SELECT d FROM s WHERE d > '#'",
 			"computed": "CREATE OR REPLACE STREAM computed AS SELECT d FROM s WHERE d > CAST('#' || '' AS DATE)",
 			"timed":    "CREATE OR REPLACE STREAM timed AS SELECT d FROM s WHERE ROWTIME > '#'",
+			"remarked": inPostgres + "CREATE OR REPLACE MATERIALIZED VIEW remarked AS SELECT d /* not '01.02.2024' */ FROM s WHERE d > '#'",
 			"control":  "CREATE OR REPLACE STREAM control AS SELECT d FROM s WHERE text > '#'",
 		}
 		for _, date := range []string{"01.02.2024", "2024-02-01"} {
@@ -130,5 +134,50 @@ func TestDayFirstInStoredQueries(t *testing.T) {
 		}
 		w.ok(statements.RewriteStored(w.ctx, w.m.SQL(), "2024-02-01", "01.02.2024"))
 		w.warnsOfDayFirst("as release 0.3.0 has stored it", w.allNotes("SELECT * FROM plain"), true)
+	})
+}
+
+// lenientFormat reads one column, and gives NULL for a text that it cannot parse.
+type lenientFormat struct{ format.Format }
+
+func (lenientFormat) Reader(s format.Spec, slots []int) (format.Reader, error) {
+	return func(b []byte, dst row.Row) error {
+		if v, err := row.ParseText(s.Columns[0].Type, string(b)); err == nil && slots[0] >= 0 {
+			dst[slots[0]] = v
+		}
+		return nil
+	}, nil
+}
+
+// Goal: a program's own format reads such a date as in release 0.3.0. Method: one that drops errors, in a query and a view.
+func TestDayFirstInCustomFormat(t *testing.T) {
+	formats := func(registered.Registry) format.Formats {
+		return format.Formats{"LENIENT": lenientFormat{format.BuiltIn()["DELIMITED"]}}
+	}
+	withMember(t, cluster.Config{SQL: &statements.Config{Formats: formats}}, func(w world) {
+		w.topic("s", 1, "31.01.2024")
+		w.do("CREATE STREAM s (d DATE) WITH (VALUE_FORMAT = 'LENIENT'); CREATE MATERIALIZED VIEW v AS SELECT d FROM s; FLUSH")
+		for _, name := range []string{"s", "v"} {
+			w.rows("SELECT CAST(d AS VARCHAR) FROM "+name, `["2024-01-31"]`)
+		}
+	})
+}
+
+// Goal: the warning of such a date hides no graver one, and its remedy outlasts the next record. Method: a view also gets a caveat. Then
+// the advice is followed.
+func TestDayFirstWarningOfView(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const record = `{"d":"31.01.2024"}`
+		w.topic("s", 1, record)
+		w.do("CREATE STREAM s (d DATE); CREATE MATERIALIZED VIEW v AS SELECT d FROM s; FLUSH")
+		w.has(w.allNotes("SELECT * FROM v"), pgtext.DayFirstWarning, "only until the next such record", "declare the column as VARCHAR")
+		w.ok(statements.SetCaveats(w.ctx, w.m.SQL(), "something graver"))
+		w.has(w.allNotes("SELECT * FROM v"), "something graver")
+
+		w.do("DROP MATERIALIZED VIEW v; CREATE OR REPLACE STREAM s (d VARCHAR)")
+		w.do("CREATE MATERIALIZED VIEW v AS SELECT PARSE_DATE(d, 'dd.MM.yyyy') AS d FROM s")
+		w.produce(client.Record{Topic: "s", Value: []byte(record)})
+		w.do("FLUSH")
+		w.equal(w.rows("SELECT CAST(d AS VARCHAR) FROM v", `["2024-01-31" "2024-01-31"]`).header.Notes, "[]")
 	})
 }

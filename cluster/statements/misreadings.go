@@ -5,6 +5,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // warnOfMisreading is an expr.Scope.MisreadConstant.
@@ -26,8 +27,8 @@ func misreadingWarner(warn func(text string)) func(string, bool) {
 
 // foldedDayFirst reports whether a statement has a date that begins with the day, and of which its plan has only the value. That happens
 // in a comparison with ROWTIME. A text that is only compared with other texts stays in the plan.
-func foldedDayFirst(statement, explainedPlan string) bool {
-	for text := range strings.SplitSeq(statement, "'") {
+func foldedDayFirst(r recipe, explainedPlan string) bool {
+	for _, text := range syntax.Strings(r.Statement, r.Dialect) {
 		if row.BeginsWithDay(text) && !strings.Contains(explainedPlan, text) {
 			return true
 		}

@@ -62,7 +62,7 @@ func (r recipe) compile(env sql.Env, cluster dataflow.Cluster) (*program, error)
 	}
 	if warning := misreading.Load(); warning != nil {
 		p.misreading = *warning
-	} else if r.Planner == relationalPlanner && foldedDayFirst(r.Statement, p.relational) {
+	} else if r.Planner == relationalPlanner && foldedDayFirst(r, p.relational) {
 		p.misreading = pgtext.DayFirstWarning
 	}
 	return p, nil

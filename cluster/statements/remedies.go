@@ -64,6 +64,12 @@ func (e *Engine) failureRemedy(q *query) string {
 	return "once the rows are repaired, RESUME " + q.ID + " ends this warning, and accepts the result as it is"
 }
 
+// misreadingRemedy is for a doubtful time in a record, of which a live feed has more.
+func (q *query) misreadingRemedy() string {
+	return "RESUME " + q.ID + " ends this warning only until the next such record, so change the producer first, or else drop the query's " +
+		"result, declare the column as VARCHAR, and create the query again so that it parses the text with a pattern"
+}
+
 // warnOfSinks names the sinks that list a topic, or have copied it, when a statement deletes it.
 func (b *binder) warnOfSinks(topic string) {
 	var names []string

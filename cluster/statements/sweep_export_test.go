@@ -81,3 +81,14 @@ func ForgetDropped(ctx context.Context, e *Engine, name string) error {
 		return nil
 	})
 }
+
+// SetCaveats gives each query a warning, as if it had been built again.
+func SetCaveats(ctx context.Context, e *Engine, text string) error {
+	return e.change(ctx, func(draft *catalog) error {
+		for app, stored := range draft.queries {
+			q := *stored
+			q.Caveat, draft.queries[app] = text, &q
+		}
+		return nil
+	})
+}

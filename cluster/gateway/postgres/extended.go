@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"strings"
 	"sync"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -124,7 +125,8 @@ func (c *conn) decodeParameters(types []row.Type, encoded [][]byte, f formats) (
 				c.warn(warning, doubt)
 			}
 		} else if refusing, hasDates := row.RefusingDayFirst(t); hasDates && t.Nested() { // it may be sent as JSON
-			if _, err := decoder.Decode(refusing, encoded[i], f.at(i)); err != nil {
+			_, err := decoder.Decode(refusing, encoded[i], f.at(i))
+			if err != nil && strings.Contains(err.Error(), row.ErrDayFirst.Error()) { // the codec keeps only an error's text
 				c.warn(warning, pgtext.DayFirstWarning)
 			}
 		}

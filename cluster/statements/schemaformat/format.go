@@ -71,6 +71,9 @@ func (f withRegistry) Reader(s format.Spec, slots []int) (format.Reader, error) 
 	}, nil
 }
 
+// ReportsDayFirst marks a format whose readers return row.ErrDayFirst.
+func (withRegistry) ReportsDayFirst() {}
+
 // Auto returns the converter with which the format DEBEZIUM reads records that have a registry schema.
 func (f withRegistry) Auto() connect.Format { return schemaconvert.Auto(f.registry) }
 

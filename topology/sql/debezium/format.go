@@ -35,6 +35,11 @@ func New(auto connect.Format) *Format {
 	return &Format{auto: auto, json: format.BuiltIn()[source.JSONFormat]}
 }
 
+// ReportsDayFirst marks a format whose readers return row.ErrDayFirst.
+//
+// Unstable: it is for the engine.
+func (*Format) ReportsDayFirst() {}
+
 // Writer implements format.Format, and always fails.
 func (*Format) Writer(format.Spec) (format.Writer, error) {
 	return nil, errors.New("the format DEBEZIUM is only read; change a captured table in its database")

@@ -29,3 +29,12 @@ func (none) Writer(s Spec) (Writer, error) {
 	}
 	return func(dst []byte, _ row.Row) ([]byte, error) { return dst, nil }, nil
 }
+
+// ReportsDayFirst marks a format whose readers return row.ErrDayFirst.
+func (jsonFormat) ReportsDayFirst() {}
+
+// ReportsDayFirst marks a format whose readers return row.ErrDayFirst.
+func (delimited) ReportsDayFirst() {}
+
+// ReportsDayFirst marks a format whose readers return row.ErrDayFirst.
+func (kafka) ReportsDayFirst() {}

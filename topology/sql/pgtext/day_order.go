@@ -12,7 +12,7 @@ import (
 //
 // Unstable: it is for the engine and its gateways.
 const DayFirstWarning = "a date such as 01.03.2024 or 13/03/2024 is read with the day first, while PostgreSQL takes the month first; " +
-	"write 2024-03-01, or read it as text and use to_date"
+	"write 2024-03-01, or read it as text and use to_date (in the dialect ksql, PARSE_DATE)"
 
 // DayFirst reports whether Parse or FromJSON reads a valid text with the day first, as release 0.3.0 did and PostgreSQL does not.
 //

@@ -1,7 +1,7 @@
 package source
 
 // Formats know nothing of warnings. So a record is first read with types that refuse a date which begins with the day, and only after
-// that error with the declared types.
+// that error with the declared types. A program's own format never gets such types, since it may take the error for a bad value.
 
 import (
 	"errors"
@@ -12,6 +12,14 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/pgtext"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
+
+// dayFirstReporter is a format whose readers return row.ErrDayFirst, perhaps wrapped.
+type dayFirstReporter interface{ ReportsDayFirst() }
+
+func reportsDayFirst(f format.Format) bool {
+	_, reports := f.(dayFirstReporter)
+	return reports
+}
 
 // dayOrder has the readers that refuse such dates. Each is nil if it would read no date.
 type dayOrder struct {
@@ -29,12 +37,12 @@ func newDayOrder(s Source, formats format.Formats, slots []int, readsKey bool) (
 			inValue = inValue || slots[i] >= 0 && !c.OnlyInKey
 		}
 	}
-	if inKey && readsKey {
-		if o.key, err = newKeyReader(s, formats); err != nil {
+	if inKey && readsKey && reportsDayFirst(formats[s.KeyFormat]) {
+		if o.key, err = uncheckedKeyReader(s, formats); err != nil {
 			return o, err
 		}
 	}
-	if inValue {
+	if inValue && reportsDayFirst(formats[s.ValueFormat]) {
 		o.value, err = formats[s.ValueFormat].Reader(s.ValueSpec(), valueSlots(s, slots))
 	}
 	return o, err
@@ -61,7 +69,7 @@ func (d *Decoder) timeBeginsWithDay(r row.Row) bool {
 //
 // Unstable: it is for the engine's scans.
 func (d *Decoder) KeyBeginsWithDay(key []byte) bool {
-	if d.refusing.key == nil || key == nil {
+	if d.refusing.key == nil || !mayHaveDayFirst(key) {
 		return false
 	}
 	k := Key{string(key), true}
@@ -70,6 +78,29 @@ func (d *Decoder) KeyBeginsWithDay(key []byte) bool {
 	}
 	_, _, _, err := d.SplitKey(k) // the first error may be that of another reading, as of a wrapped key
 	return err == nil
+}
+
+// mayHaveDayFirst spares ordinary keys a second decoding. In the project's formats such a date is text, in which one or two digits stand
+// between a number and a year. A colon nearby means a time, or another field of JSON.
+func mayHaveDayFirst(key []byte) bool {
+	var numbers, previous, width int // the numbers since a colon; the digits of the last, and of the current one
+	for i, c := range key {
+		if '0' <= c && c <= '9' {
+			if width++; width == len("yyyy") && numbers >= 2 && previous <= len("mm") {
+				return true
+			}
+			continue
+		}
+		if width > 0 {
+			numbers, previous, width = numbers+1, width, 0
+		}
+		if c == ':' {
+			numbers = 0
+		} else if c == 'u' && i > 0 && key[i-1] == '\\' { // JSON may escape digits
+			return true
+		}
+	}
+	return false
 }
 
 // warningReader returns the reader of values for a continuous query.

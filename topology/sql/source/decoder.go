@@ -20,10 +20,14 @@ type keyReader struct {
 	readKey    format.Reader // into a row of the key columns; nil: there are none
 }
 
-func newKeyReader(s Source, formats format.Formats) (in *keyReader, err error) {
+func newKeyReader(s Source, formats format.Formats) (*keyReader, error) {
 	if err := s.Check(formats); err != nil {
 		return nil, err
 	}
+	return uncheckedKeyReader(s, formats)
+}
+
+func uncheckedKeyReader(s Source, formats format.Formats) (in *keyReader, err error) {
 	in = &keyReader{Source: s, keyColumns: s.KeyColumns(), unwrap: newUnwrapper(s, formats)}
 	if len(in.keyColumns) > 0 {
 		in.readKey, err = fineKeyReader(s, formats, format.AllSlots(len(in.keyColumns)))

@@ -206,3 +206,17 @@ func Complete(text string) bool {
 	}
 	return last == ";"
 }
+
+// Strings returns the values of the string constants in a text, which need not parse.
+//
+// Unstable: it is for the engine.
+func Strings(text string, dialect Dialect) (values []string) {
+	l := newLexer(text)
+	l.dialect = dialect
+	for t := l.next(); t.kind != endToken; t = l.next() {
+		if t.kind == stringToken {
+			values = append(values, t.text)
+		}
+	}
+	return values
+}
