@@ -36,6 +36,7 @@ type Engine struct {
 	sessions     *transient.Sessions
 	indexes      *scan.Indexes
 	writer       *atomicwrite.Writer
+	inputs       *atomicwrite.Inputs
 
 	read     atomic.Pointer[catalog]  // the newest one that was read
 	compiled atomic.Pointer[compiled] // what the reconciler has published
@@ -84,6 +85,7 @@ func New(c Config, p Ports) *Engine {
 	e.ctx, e.end = context.WithCancel(context.Background())
 	e.indexes = e.newIndexes()
 	e.writer = atomicwrite.New(p.Port, engineCaller, p.Node)
+	e.inputs = atomicwrite.NewInputs(e.ctx, e.writer, e.runs.Go)
 	e.reconciler = e.newReconciler()
 	return e
 }

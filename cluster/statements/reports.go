@@ -169,11 +169,13 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		apps[r.Name] = r
 	}
 	var all []QueryReport
-	checkBy := time.Now().Add(withheldCheckTime)
+	var inputs []string
+	queries = slices.DeleteFunc(slices.Clone(queries), func(q *query) bool { return !b.seesQuery(q) })
 	for _, q := range queries {
-		if !b.seesQuery(q) {
-			continue
-		}
+		inputs = append(inputs, q.topics()...)
+	}
+	found := b.engine.checkUpstream(ctx, inputs)
+	for _, q := range queries {
 		r := QueryReport{
 			ID: q.ID, Statement: q.Statement, Owner: q.owner.Name, App: q.App, Sources: b.draft.namesOf(q.Reads),
 			Sink: b.draft.nameOf(q.Sink.Name), Topic: q.Sink.Topic, DeadLetters: q.App + "-dead-letter",
@@ -184,7 +186,7 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		if topic := b.engine.lostTopic(q); topic != "" {
 			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
 		}
-		r.Why, r.Degraded = b.withShadows(b.withUpstream(ctx, checkBy, r.Why, q.topics()), q), apps[q.App].Degraded
+		r.Why, r.Degraded = b.withShadows(b.withUpstream(ctx, found, r.Why, q.topics()), q), apps[q.App].Degraded
 		r.Why = b.withLeft(ctx, r.Why, q)
 		if !b.owns(q.owner) {
 			r.Degraded = r.Degraded.Public()
@@ -214,6 +216,7 @@ func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
 
 func (b *binder) sessionReports(ctx context.Context) []QueryReport {
 	var all []QueryReport
+	var inputs [][]string
 	for _, l := range b.engine.sessions.List() {
 		if b.hasSession(l, access.Describe) {
 			var topics []string
@@ -225,9 +228,13 @@ func (b *binder) sessionReports(ctx context.Context) []QueryReport {
 			}
 			all = append(all, QueryReport{
 				ID: l.ID, Statement: l.Statement, Push: true, State: Running, Owner: l.Owner, Sources: l.Sources,
-				Why: b.withUpstream(ctx, time.Now().Add(withheldCheckTime), "", topics),
 			})
+			inputs = append(inputs, topics)
 		}
+	}
+	found := b.engine.checkUpstream(ctx, slices.Concat(inputs...))
+	for i := range all {
+		all[i].Why = b.withUpstream(ctx, found, "", inputs[i])
 	}
 	return all
 }

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
@@ -261,11 +260,11 @@ func (e *Engine) sourceWarnings(ctx context.Context, a requester, l *lineage, so
 
 func mayBeStale(s sql.Source) string { return called(s) + " may be stale or wrong" }
 
-// withUpstream adds the problems of a query's input topics to the reason for its state. For checkBy see withheldCheckTime.
-func (b *binder) withUpstream(ctx context.Context, checkBy time.Time, why string, topics []string) string {
+// withUpstream adds the problems of a query's input topics to the reason for its state. found is from checkUpstream.
+func (b *binder) withUpstream(ctx context.Context, found inputVerdicts, why string, topics []string) string {
 	l := b.engine.lineage(nil)
 	all := b.explainProblems(l, "", b.engine.problems(ctx, l, topics...))
-	all = append(all, b.withheldInputs(ctx, checkBy, b.engine, l, upstream(topics, l.currentWriters), "the query")...)
+	all = append(all, b.withheldInputs(found, upstream(topics, l.currentWriters), "the query")...)
 	if why != "" {
 		all = slices.Insert(all, 0, why)
 	}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
@@ -17,9 +16,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
 )
-
-// withheldCheckTime bounds the checks of all topics upstream for one statement. Those that remain get a warning.
-const withheldCheckTime = 3 * time.Second
 
 // withheld implements scan.Withheld.
 func (e *Engine) withheld(ctx context.Context, topic broker.Topic, ends, highWatermarks []record.Offset) (moved bool, warning string) {
@@ -32,20 +28,28 @@ func (e *Engine) withheld(ctx context.Context, topic broker.Topic, ends, highWat
 
 // withheldUpstream warns of committed rows that a push query, or the queries that write the sources, cannot have read yet.
 func (r readPolicy) withheldUpstream(ctx context.Context, l *lineage) (notes []string) {
-	var warnings []string
-	by := time.Now().Add(withheldCheckTime)
+	var inputs []string
 	if r.printed != "" {
-		warnings = r.withheldInputs(ctx, by, r.engine, l, []string{r.printed}, "")
+		inputs = append(inputs, r.printed)
 	}
-	for _, s := range r.sources {
-		topics, fed := l.topicsFeeding([]sql.Source{s}), called(s)
+	feeding := make([][]string, len(r.sources))
+	for i, s := range r.sources {
+		feeding[i] = l.topicsFeeding([]sql.Source{s})
+		if inputs = append(inputs, feeding[i][1:]...); r.push { // otherwise its scan checks the topic itself
+			inputs = append(inputs, feeding[i][0])
+		}
+	}
+	found := r.engine.checkInputs(ctx, l, inputs)
+	warnings := r.withheldInputs(found, []string{r.printed}, "")
+	for i, s := range r.sources {
+		topics, fed := feeding[i], called(s)
 		if declared := l.sources[s.Topic]; declared != nil && declared.materialized() {
 			fed = declared.called()
 		}
-		if r.push { // otherwise its scan checks the topic itself
-			warnings = append(warnings, r.withheldInputs(ctx, by, r.engine, l, topics[:1], "")...)
+		if r.push {
+			warnings = append(warnings, r.withheldInputs(found, topics[:1], "")...)
 		}
-		warnings = append(warnings, r.withheldInputs(ctx, by, r.engine, l, topics[1:], fed)...)
+		warnings = append(warnings, r.withheldInputs(found, topics[1:], fed)...)
 	}
 	for _, warning := range warnings {
 		notes = withNew(notes, warningPrefix+warning)
@@ -53,20 +57,43 @@ func (r readPolicy) withheldUpstream(ctx context.Context, l *lineage) (notes []s
 	return notes
 }
 
-// withheldInputs returns the warnings about topics that continuous queries read. fed names what they feed, or is "" for the reader's own.
-func (a requester) withheldInputs(ctx context.Context, by time.Time, e *Engine, l *lineage, topics []string, fed string,
-) (warnings []string) {
+// inputVerdicts has the errors of atomicwrite.Inputs.Check, by topic.
+type inputVerdicts map[string]error
+
+// checkInputs checks topics that continuous queries read, all at once. Names may be repeated.
+func (e *Engine) checkInputs(ctx context.Context, l *lineage, names []string) inputVerdicts {
+	if len(names) == 0 || !e.hasTransactions() {
+		return nil
+	}
+	var topics []broker.Topic
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if in := l.sources[name]; in != nil && in.materialized() { // only its own query writes a view
+			continue
+		}
+		if topic, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: name}); err == nil { // the query reports an error
+			topics = append(topics, topic)
+		}
+	}
+	found := inputVerdicts{}
+	for i, err := range e.inputs.Check(ctx, topics...) {
+		if err != nil && ctx.Err() == nil {
+			found[topics[i].Name] = err
+		}
+	}
+	return found
+}
+
+// checkUpstream is checkInputs for some topics, and for all that feed them.
+func (e *Engine) checkUpstream(ctx context.Context, topics []string) inputVerdicts {
+	l := e.lineage(nil)
+	return e.checkInputs(ctx, l, upstream(topics, l.currentWriters))
+}
+
+// withheldInputs returns the warnings about some of the checked topics. fed names what they feed, or is "" for the reader's own.
+func (a requester) withheldInputs(found inputVerdicts, topics []string, fed string) (warnings []string) {
 	for _, name := range topics {
-		if in := l.sources[name]; in != nil && in.materialized() || !e.hasTransactions() { // only its own query writes a view
-			continue
-		}
-		topic, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: name})
-		if err != nil { // the query reports that
-			continue
-		}
-		limited, cancel := context.WithDeadline(ctx, by)
-		err = e.writer.CheckInput(limited, topic)
-		if cancel(); err == nil || ctx.Err() != nil {
+		err := found[name]
+		if err == nil {
 			continue
 		}
 		input := "topic " + name

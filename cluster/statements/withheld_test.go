@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -97,9 +98,9 @@ func TestBacklogHasOneReader(t *testing.T) {
 		port, writer, _ := w.watched("t")
 		port.fetchDelay = 100 * time.Millisecond
 		var readers sync.WaitGroup
-		results := make([]string, 3)
+		results, inputs := make([]string, 3), w.inputsOf(writer)
 		for i := range results {
-			readers.Go(func() { results[i] = fmt.Sprint(writer.CheckInput(w.ctx, topic)) })
+			readers.Go(func() { results[i] = fmt.Sprint(inputs.Check(w.ctx, topic)[0]) })
 		}
 		readers.Wait()
 		w.equal(fmt.Sprint(results, port.fetches.Load()), "[<nil> <nil> <nil>] 1")
@@ -288,7 +289,8 @@ func TestOnlyStatementsAreAwaited(t *testing.T) {
 	})
 }
 
-// Goal: a transaction that its coordinator does not know, or cannot tell of, counts as lasting. Method: it has only just begun.
+// Goal: a transaction that its coordinator does not know counts as lasting, and one that it cannot tell of is a doubt until the node has
+// seen it for a second. Method: it has only just begun.
 func TestHangingTransactionWithholds(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(fmt.Sprintf(racedTable, "t", 1))
@@ -298,7 +300,12 @@ func TestHangingTransactionWithholds(t *testing.T) {
 		for _, listingErr := range []error{nil, errors.New("unavailable")} {
 			port, writer, _ := w.watched("t")
 			port.listedState, port.listingErr = "CompleteCommit", listingErr
-			w.has(writer.CheckInput(w.ctx, topic), "hides committed")
+			inputs := w.inputsOf(writer)
+			if listingErr != nil {
+				w.has(inputs.Check(w.ctx, topic), "the age of an open transaction is unknown")
+				<-time.After(time.Second)
+			}
+			w.has(inputs.Check(w.ctx, topic), "hides committed")
 			w.has(fmt.Sprint(writer.AwaitWrites(w.ctx, topic, port.ends(w, topic, true), port.ends(w, topic, false))), "hides committed")
 		}
 	})
@@ -310,12 +317,7 @@ func TestLongBacklogWarns(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(fmt.Sprintf(racedTable, "t", 1))
 		w.ok(w.m.Client().Transact(w.ctx, "large", func(tx *client.Tx) error {
-			value := make([]byte, 512<<10)
-			for range 70 {
-				_, _ = rand.Read(value) // it never fails
-				_, err := tx.Produce(w.ctx, client.Record{Topic: "t", Key: []byte("k"), Value: value})
-				w.ok(err)
-			}
+			w.fill(tx, 0, 70)
 			w.do("INSERT INTO t VALUES ('a', 1)")
 			w.has(w.allNotes("SELECT * FROM t"), "could not be checked (too many records")
 			w.has(w.allNotes("SELECT * FROM t"), lacksRows)
@@ -324,20 +326,79 @@ func TestLongBacklogWarns(t *testing.T) {
 	})
 }
 
-// Goal: an input that does not respond is reported, holds up only its first reader, and is checked again. Method: a frozen node.
-func TestFrozenInputIsReported(t *testing.T) {
+// inputsOf returns Inputs whose checks end with the test.
+func (w world) inputsOf(writer *atomicwrite.Writer) *atomicwrite.Inputs {
+	ctx, cancel := context.WithCancel(w.ctx)
+	var checks sync.WaitGroup
+	w.t.Cleanup(func() { cancel(); checks.Wait() })
+	return atomicwrite.NewInputs(ctx, writer, checks.Go)
+}
+
+// Goal: one producer's long transaction is no doubt, and few of its records are read. Method: it writes more than a check reads. The
+// control is TestLongBacklogWarns.
+func TestLoneTransactionIsSkipped(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(fmt.Sprintf(racedTable, "t", 1))
 		_, topic := w.writerOf("t")
 		port, writer, _ := w.watched("t")
-		port.isFrozen = true
-		check := func() { w.has(writer.CheckInput(w.ctx, topic), "has not responded") }
-		check()
-		w.atOnce(check)
-		<-time.After(time.Second)
-		w.atOnce(check)
-		port.isFrozen = false
-		w.becomes(func() any { return writer.CheckInput(w.ctx, topic) }, "<nil>")
+		await := func() string {
+			return fmt.Sprint(writer.AwaitWrites(w.ctx, topic, port.ends(w, topic, true), port.ends(w, topic, false)))
+		}
+		w.ok(w.m.Client().Transact(w.ctx, "large", func(tx *client.Tx) error {
+			w.fill(tx, 0, 70)
+			w.equal(fmt.Sprint(await(), " ", port.fetches.Load()), "false <nil> 2")
+			w.fill(tx, 0, 3)
+			w.do("INSERT INTO t VALUES ('a', 1)")
+			w.fill(tx, 0, 3)
+			w.has(await(), "hides committed")
+			return nil
+		}))
+	})
+}
+
+// fill writes records of 512 KiB to a partition of topic t.
+func (w world) fill(tx *client.Tx, p record.Partition, records int) {
+	key, value := []byte("k"), make([]byte, 512<<10)
+	for _, topic := w.writerOf("t"); record.PartitionFor(key, len(topic.Partitions)) != p; {
+		key = append(key, 'k')
+	}
+	for range records {
+		_, _ = rand.Read(value) // it never fails
+		_, err := tx.Produce(w.ctx, client.Record{Topic: "t", Key: key, Value: value})
+		w.ok(err)
+	}
+}
+
+// Goal: partitions are read at once and share their budget, and a reader with old offsets leaves the newer backlog alone. Method: slow
+// fetches. Then one partition has more than its even share, before the record of a second transaction.
+func TestBacklogsOfManyPartitions(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 8))
+		_, topic := w.writerOf("t")
+		port, writer, _ := w.watched("t")
+		quiet := func(ends, highWatermarks []record.Offset) {
+			w.equal(fmt.Sprint(writer.AwaitWrites(w.ctx, topic, ends, highWatermarks)), "false <nil>")
+		}
+		commitAfter := w.holdAs("ended", "t", 0)
+		oldEnds, oldWatermarks := port.ends(w, topic, true), port.ends(w, topic, false)
+		commitAfter(0)
+		for p := range record.Partition(8) {
+			defer w.holdAs(fmt.Sprint("task ", p), "t", p)(0)
+		}
+		port.fetchDelay = 200 * time.Millisecond
+		ends, highWatermarks := port.ends(w, topic, true), port.ends(w, topic, false)
+		w.atOnce(func() { quiet(ends, highWatermarks) })
+		port.fetchDelay = 0
+		quiet(oldEnds, oldWatermarks)
+		quiet(ends, highWatermarks)
+		w.equal(port.fetches.Load(), "9")
+
+		w.ok(w.m.Client().Transact(w.ctx, "large", func(tx *client.Tx) error {
+			w.fill(tx, 0, 20)
+			defer w.holdAs("last", "t", 0)(0)
+			quiet(ends, port.ends(w, topic, false))
+			return nil
+		}))
 	})
 }
 

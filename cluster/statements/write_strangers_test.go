@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -29,7 +30,9 @@ type watchedPort struct {
 	listedState       string // replaces that of each transaction
 	fetchDelay        time.Duration
 	listingErr        error
-	isFrozen          bool // it lists no offsets
+	listingDelay      time.Duration
+	lacksPartitionOne atomic.Bool // it lists an error for its offsets
+	isFrozen          bool        // it lists no offsets
 	beforeProduce     func(broker.Produce)
 }
 
@@ -48,13 +51,20 @@ func (p *watchedPort) ListTransactions(who broker.Who, deadline time.Time, done 
 		for i := range all {
 			all[i].State = cmp.Or(p.listedState, all[i].State)
 		}
-		done(all, err)
+		time.AfterFunc(p.listingDelay, func() { done(all, err) })
 	})
 }
 
 func (p *watchedPort) ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer)) {
 	if p.offsetRequests.Add(1); !p.isFrozen {
-		p.Port.ListOffsets(who, q, deadline, done)
+		p.Port.ListOffsets(who, q, deadline, func(all []broker.OffsetAnswer) {
+			for i := range all {
+				if q[i].Partition == 1 && p.lacksPartitionOne.Load() {
+					all[i] = broker.OffsetAnswer{Offset: -1, Err: fault.NotLeader}
+				}
+			}
+			done(all)
+		})
 	}
 }
 

@@ -5,7 +5,7 @@
 //
 // Append writes whatever the topic has. AppendIf writes only if no other producer has written one of its keys since they were read.
 // Cut finds the ends up to which a reader sees only whole statements. Append and Cut disregard the transactions of other producers.
-// AwaitCommitted, AwaitWrites and CheckInput are for readers from whom an open transaction keeps committed records.
+// AwaitCommitted, AwaitWrites and Inputs are for readers from whom an open transaction keeps committed records.
 //
 // Invariants:
 //   - After an error nothing is committed, unless the error wraps ErrOutcomeUnknown.

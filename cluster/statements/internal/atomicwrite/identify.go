@@ -27,6 +27,8 @@ const (
 	maxIdentified = 1 << 17
 )
 
+var errNoCoordinator = errors.New("a transaction coordinator has not responded")
+
 // listing is one request for all transactional ids, which concurrent callers share.
 type listing struct {
 	began time.Time
@@ -38,9 +40,11 @@ type listing struct {
 	ongoing map[record.ProducerID]bool      // those whose transaction had no outcome yet
 }
 
-func (l *listing) hasEnded() bool {
+func (l *listing) hasEnded() bool { return isClosed(l.done) }
+
+func isClosed(done <-chan struct{}) bool {
 	select {
-	case <-l.done:
+	case <-done:
 		return true
 	default:
 		return false
@@ -57,7 +61,7 @@ func (l *listing) wait(ctx context.Context) error {
 	if l.hasEnded() {
 		return l.err
 	}
-	return cmp.Or(context.Cause(ctx), errors.New("a transaction coordinator has not responded"))
+	return cmp.Or(context.Cause(ctx), errNoCoordinator)
 }
 
 // identify finds out which producers are Writers. After an error some remain unknown.

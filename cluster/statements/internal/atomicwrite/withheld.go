@@ -10,7 +10,7 @@ package atomicwrite
 //
 //	AwaitCommitted  a write                any committed record; it waits as for a lock
 //	AwaitWrites     a query that ends      what a statement may have written; it waits until the transaction has lasted a moment
-//	CheckInput      a continuous query     it lags anyway, so only what a lasting transaction hides; it does not wait
+//	Inputs.Check    a continuous query     it lags anyway, so only what a lasting transaction hides; it does not wait
 //
 // A stranger's committed transaction counts for the last two from a moment after its marker.
 
@@ -20,6 +20,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -29,17 +31,16 @@ import (
 const (
 	// moment is the age from which a transaction counts as lasting.
 	moment = time.Second
-	// backlogBytes is how much one check reads. The next goes on from there.
+	// backlogBytes is how much one check reads of a topic, beyond the first fetch of each partition. The next goes on from there.
 	backlogBytes = 32 << 20
+	// backlogReaders is how many partitions one check reads at a time.
+	backlogReaders = 16
 )
 
 // ErrWithheld means that a lasting transaction hides committed records.
 var ErrWithheld = errors.New("an open transaction hides committed records")
 
-var (
-	errLongBacklog = errors.New("too many records follow an open transaction")
-	errNoResponse  = errors.New("a partition has not responded in time")
-)
+var errLongBacklog = errors.New("too many records follow an open transaction")
 
 // backlog is what is known of the batches [from, read) of a partition, which follow its last stable offset.
 type backlog struct {
@@ -48,10 +49,28 @@ type backlog struct {
 	open       map[record.ProducerID]bool // those with records, and no marker after them
 	committed  map[record.ProducerID]bool // those with records, and a commit marker after them
 	dueMs      int64                      // from when one of its records counts as withheld, whoever has written it
+	last       run                        // of the last batch
+}
+
+// run is the same for two transactional batches only if their producer has written all offsets between them: its sequence numbers
+// count its records, while offsets also count markers and the records of others. It is zero for any other batch.
+type run struct {
+	transactional bool
+	producer      record.ProducerID
+	epoch         record.ProducerEpoch
+	origin        record.Offset // offset minus sequence number
+}
+
+func runOf(b record.Batch) run {
+	if !b.Transactional() || b.Control() {
+		return run{}
+	}
+	return run{true, b.ProducerID(), b.ProducerEpoch(), b.BaseOffset() - record.Offset(b.BaseSequence())}
 }
 
 // add takes the next batch.
 func (l *backlog) add(b record.Batch) {
+	l.last = runOf(b)
 	switch id := b.ProducerID(); {
 	case b.Control():
 		marker, err := b.Marker()
@@ -77,8 +96,9 @@ func (l *backlog) mayHaveCommitted(end record.Offset) bool {
 }
 
 // checkBacklog returns ErrWithheld if [stable, end) has a record that a reader must not miss, and another error if it cannot tell.
-func (w *Writer) checkBacklog(ctx context.Context, topic broker.Topic, p record.Partition, stable, end record.Offset, maxBytes int) error {
-	l, err := w.readBacklog(ctx, topic, p, stable, end, maxBytes)
+func (w *Writer) checkBacklog(ctx context.Context, topic broker.Topic, p record.Partition, stable, end record.Offset, spent *atomic.Int64,
+) error {
+	l, err := w.readBacklog(ctx, topic, p, stable, end, spent)
 	if err != nil {
 		return err
 	} else if l.isDue() {
@@ -94,6 +114,32 @@ func (w *Writer) checkBacklog(ctx context.Context, topic broker.Topic, p record.
 		return errLongBacklog
 	}
 	return nil
+}
+
+// checkBacklogs returns the results of checkBacklog by partition. They share backlogBytes.
+func (w *Writer) checkBacklogs(ctx context.Context, topic broker.Topic, ends, highWatermarks Ends) []error {
+	var spent atomic.Int64
+	found := make([]error, len(ends))
+	concurrently(behind(ends, highWatermarks), backlogReaders, func(_ int, p record.Partition) {
+		found[p] = w.checkBacklog(ctx, topic, p, ends[p], highWatermarks[p], &spent)
+	})
+	return found
+}
+
+// concurrently calls f for each item, at most limit times at once, and waits.
+func concurrently[T any](items []T, limit int, f func(i int, item T)) {
+	var taken atomic.Int64
+	work := func() {
+		for i := int(taken.Add(1)) - 1; i < len(items); i = int(taken.Add(1)) - 1 {
+			f(i, items[i])
+		}
+	}
+	var helpers sync.WaitGroup
+	for range min(len(items), limit) - 1 {
+		helpers.Go(work)
+	}
+	work()
+	helpers.Wait()
 }
 
 // behind lists the partitions that have records from their last stable offsets on.
@@ -115,9 +161,9 @@ func (w *Writer) AwaitWrites(ctx context.Context, topic broker.Topic, ends, high
 	}
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
-	maxBytes, goals, found := backlogBytes/len(partitions), make(Ends, len(ends)), make([]error, len(ends))
+	goals, found := make(Ends, len(ends)), w.checkBacklogs(ctx, topic, ends, highWatermarks)
 	for _, p := range partitions {
-		if found[p] = w.checkBacklog(ctx, topic, p, ends[p], highWatermarks[p], maxBytes); found[p] != nil {
+		if found[p] != nil {
 			goals[p] = highWatermarks[p]
 		}
 	}
@@ -128,75 +174,13 @@ func (w *Writer) AwaitWrites(ctx context.Context, topic broker.Topic, ends, high
 	checked := slices.Clone(ends)
 	return true, w.awaitStable(ctx, topic, goals, cutTimeout, func(p record.Partition, stable record.Offset) (bool, error) {
 		if checked[p] != stable {
-			checked[p], found[p] = stable, w.checkBacklog(ctx, topic, p, stable, goals[p], maxBytes)
+			checked[p], found[p] = stable, w.checkBacklog(ctx, topic, p, stable, goals[p], new(atomic.Int64))
 		}
 		if time.Since(starts.at(p, stable, began)) >= moment {
 			return false, found[p]
 		}
 		return found[p] != nil, nil
 	})
-}
-
-// inputCheck is what CheckInput has last found out about a topic.
-type inputCheck struct {
-	holdsUntil time.Time
-	timedOut   error // nil: no transaction is lasting before holdsUntil
-}
-
-// CheckInput returns ErrWithheld if a lasting transaction hides committed records of a topic now, and another error if it cannot tell. It
-// waits for no transaction. While none is lasting, or the topic is unavailable, it makes requests about once in a moment.
-func (w *Writer) CheckInput(ctx context.Context, topic broker.Topic) error {
-	stored, _ := w.inputs.Load(topic.Name)
-	last, _ := stored.(inputCheck)
-	began, limit := time.Now(), cutTimeout
-	if began.Before(last.holdsUntil) {
-		return last.timedOut
-	} else if last.timedOut != nil { // readers who are warned need not wait as long for a frozen node again
-		limit = listingWait
-	}
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	switch oldest, err := w.checkInput(limited, topic, began); {
-	case err == nil:
-		w.inputs.Store(topic.Name, inputCheck{holdsUntil: oldest.Add(moment)})
-		return nil
-	case limited.Err() == nil:
-		w.inputs.Delete(topic.Name)
-		return err
-	case ctx.Err() == nil:
-		w.inputs.Store(topic.Name, inputCheck{time.Now().Add(moment), errNoResponse})
-	}
-	return errNoResponse
-}
-
-// checkInput also returns when the oldest open transaction began, or now.
-func (w *Writer) checkInput(ctx context.Context, topic broker.Topic, now time.Time) (oldest time.Time, _ error) {
-	var queries []broker.OffsetQuery
-	for _, stable := range []bool{true, false} {
-		for p := range topic.Partitions {
-			queries = append(queries, offsetQuery(topic, p, stable))
-		}
-	}
-	all, err := w.listOffsets(ctx, queries...)
-	ends, highWatermarks := all[:len(all)/2], all[len(all)/2:]
-	partitions := behind(ends, highWatermarks)
-	if err != nil || len(partitions) == 0 {
-		return now, err
-	}
-	starts, unknown := w.startsOf(ctx, topic, partitions)
-	oldest = now
-	for _, p := range partitions {
-		start := starts.at(p, ends[p], now)
-		if start.Before(oldest) {
-			oldest = start
-		}
-		if unknown != nil || now.Sub(start) >= moment {
-			if err := w.checkBacklog(ctx, topic, p, ends[p], highWatermarks[p], backlogBytes/len(partitions)); err != nil {
-				return oldest, err
-			}
-		}
-	}
-	return oldest, nil
 }
 
 // openTransaction is where and when a transaction begins. The time is zero for a hanging one, which no coordinator will end.
@@ -255,7 +239,7 @@ func (w *Writer) AwaitCommitted(ctx context.Context, topic broker.Topic) error {
 // A coordinator acknowledges a commit before it writes the markers. So it must confirm that the transactions without a marker are
 // ongoing. It may mean a producer's next transaction, but then the marker of the earlier one is in the partition by now.
 func (w *Writer) hidesNothing(ctx context.Context, topic broker.Topic, p record.Partition, stable, end record.Offset) bool {
-	l, err := w.readBacklog(ctx, topic, p, stable, end, backlogBytes)
+	l, err := w.readBacklog(ctx, topic, p, stable, end, new(atomic.Int64))
 	if err != nil || l.mayHaveCommitted(end) {
 		return false
 	}
@@ -272,12 +256,13 @@ func (w *Writer) hidesNothing(ctx context.Context, topic broker.Topic, p record.
 	if err != nil {
 		return false
 	}
-	l, err = w.readBacklog(ctx, topic, p, stable, later[0], backlogBytes)
+	l, err = w.readBacklog(ctx, topic, p, stable, later[0], new(atomic.Int64))
 	return err == nil && !l.mayHaveCommitted(later[0])
 }
 
-// readBacklog stops at a record that is due. The callers for a partition take turns, and each goes on from what the last has read.
-func (w *Writer) readBacklog(ctx context.Context, topic broker.Topic, p record.Partition, from, end record.Offset, maxBytes int,
+// readBacklog stops at a record that is due, or when backlogBytes are spent. The callers for a partition take turns, and each goes on from
+// what the last has read.
+func (w *Writer) readBacklog(ctx context.Context, topic broker.Topic, p record.Partition, from, end record.Offset, spent *atomic.Int64,
 ) (l backlog, _ error) {
 	fresh := make(chan backlog, 1)
 	fresh <- backlog{from: -1}
@@ -285,29 +270,61 @@ func (w *Writer) readBacklog(ctx context.Context, topic broker.Topic, p record.P
 	turn := stored.(chan backlog)
 	select {
 	case l = <-turn:
-		defer func() { turn <- l }()
 	case <-ctx.Done():
 		return l, context.Cause(ctx)
+	}
+	if l.topic == topic.ID && l.from > from { // the caller's offset is out of date, and later callers need the newer backlog
+		turn <- l
+	} else {
+		defer func() { turn <- l }()
 	}
 	if l.topic != topic.ID || l.from != from {
 		l = backlog{topic: topic.ID, from: from, read: from, dueMs: math.MaxInt64}
 		l.open, l.committed = map[record.ProducerID]bool{}, map[record.ProducerID]bool{}
 	}
-	if l.isDue() {
+	if l.isDue() || l.read >= end {
 		return l, nil
 	}
 	l.open, l.committed = maps.Clone(l.open), maps.Clone(l.committed) // earlier callers still have them
-	t := tail{Writer: w, topic: topic, partition: p, next: l.read}
-	err := t.readTo(ctx, end, func(b record.Batch) error {
-		if l.isDue() || maxBytes < 0 {
-			return errLongBacklog
-		}
-		l.add(b)
-		maxBytes -= len(b)
-		return nil
-	})
-	if l.read = t.next; l.isDue() || errors.Is(err, errLongBacklog) {
-		return l, nil
+	err := l.readOn(ctx, tail{Writer: w, topic: topic, partition: p, next: l.read}, end, spent)
+	if l.isDue() {
+		err = nil
 	}
 	return l, err
+}
+
+// readOn looks at the last batch if one fetch is not enough, and skips the run which that batch ends.
+func (l *backlog) readOn(ctx context.Context, t tail, end record.Offset, spent *atomic.Int64) error {
+	var fetched int64
+	by := time.Now().Add(lockTimeout)
+	fetch := func(time.Time) error {
+		if time.Now().After(by) {
+			return locked(t.topic, t.partition, t.next)
+		}
+		return t.fetch(ctx, end, func(b record.Batch) error {
+			l.add(b)
+			fetched += int64(len(b))
+			return nil
+		})
+	}
+	err := retry(ctx, fetch)
+	var final run
+	if err == nil && t.next < end && !l.isDue() {
+		last := t
+		last.next = end - 1
+		err = last.readTo(ctx, end, func(b record.Batch) error { final = runOf(b); return nil })
+	}
+	for err == nil && t.next < end && !l.isDue() {
+		if final.transactional && l.last == final {
+			t.next = end
+		} else if spent.Load() < backlogBytes {
+			fetched = 0
+			err = retry(ctx, fetch)
+			spent.Add(fetched)
+		} else {
+			break
+		}
+	}
+	l.read = t.next
+	return asConflict(err)
 }

@@ -71,7 +71,6 @@ type Writer struct {
 
 	searched   sync.Map // by topic, a hiddenTopic
 	backlogs   sync.Map // by broker.PartitionName, a channel that has its backlog while nobody reads it
-	inputs     sync.Map // by topic, an inputCheck
 	isWriter   sync.Map // by producer id; see identify
 	identified atomic.Int64
 	listing    atomic.Pointer[listing] // the last
