@@ -133,3 +133,40 @@ func TestLateGroupWithMembers(t *testing.T) {
 		return strings.Contains(problems, "group shared: its offsets were first copied") && !strings.Contains(problems, "orderly")
 	})
 }
+
+// Goal: the way back names a group that has moved without a copy, however fast, and keeps its offset there until the remedy is applied.
+// Method: it appears there after the promotion, and commits here at once, also while the mirror is paused. The control has had a copy.
+func TestWayBackKeepsUncopiedOffsets(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		t.Run(fmt.Sprint("paused=", paused), func(t *testing.T) {
+			there, here := sqlSite(t), sqlSite(t)
+			orders := client.TopicPartition{Topic: "orders"}
+			there.ok(there.sql(declareOrders))
+			there.order(1, 2, 3)
+			there.commit("control", orders, 1)
+			here.follow(there)
+			agrees := func(group string) func() bool {
+				return func() bool { return here.offsets(group) == there.offsets(group) }
+			}
+			clustertest.Await(t, "the control is copied", agrees("control"))
+			here.result(here.mirrors().Promote(here.ctx, operator, "old", mirror.Promote{Reverse: true}))
+			here.commit("control", orders, 2)
+			clustertest.Await(t, "the control is copied back", agrees("control"))
+			if paused {
+				here.ok(here.Connect().Pause(here.ctx, operator, "old"))
+			}
+			there.commit("late", orders, 1)
+			before := there.offsets("late")
+			if here.commit("late", orders, 3); paused {
+				here.ok(here.Connect().Resume(here.ctx, operator, "old"))
+			}
+			clustertest.Await(t, "it is named", func() bool { return strings.Contains(here.problems(), "they are: orders:0=1.") })
+			here.equal("its offset there", there.offsets("late"), before)
+
+			here.commit("late", orders, 1)
+			clustertest.Await(t, "the warning ends", func() bool { return !strings.Contains(here.problems(), "late") })
+			here.commit("late", orders, 3)
+			clustertest.Await(t, "it is copied back", agrees("late"))
+		})
+	}
+}

@@ -51,7 +51,7 @@ func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
 	if !ok {
 		return nil, connect.Fatal(errors.New("a mirror has no preview; run `millstream mirror add --dry-run`"))
 	}
-	return &site.Env{
+	env := &site.Env{
 		Task: m.task, Target: provider.MirrorTarget(), Stored: stored.Positions,
 		Listed: chosen.listed, HasGroup: chosen.hasGroup,
 		HasTopic: func(name string) bool { return chosen.hasTopic(name) && !schemasync.Owns(m.task.Config, name) },
@@ -62,7 +62,9 @@ func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
 			}
 			return c.client, nil
 		},
-	}, nil
+	}
+	env.NeverCopied = metasync.NeverCopied(env)
+	return env, nil
 }
 
 func (m *mirrorTask) clientOptions() []kgo.Opt {

@@ -29,7 +29,7 @@ var startedEarly = issue{
 	kind: kindGroup, what: "it was used here before its offsets were copied, so its consumers began by auto.offset.reset, and may have " +
 		"skipped or repeated records",
 	remedy: "stop them, run `millstream group delete GROUP`, and start them when `millstream group lag GROUP` shows the copied offsets; " +
-		"but after a promotion or `mirror rm` nothing is copied, so make the reset that this command has printed; " +
+		"but after a promotion or `mirror rm` nothing is copied, so make the reset that one of those has printed; " +
 		"if it is meant to begin anew here, " + excludeGroup,
 }
 

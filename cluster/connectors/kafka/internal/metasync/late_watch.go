@@ -12,8 +12,8 @@ package metasync
 //
 // A group may also have no mark, although it has offsets in the other cluster: a promotion cannot store one, and a group that appears
 // there afterwards is never copied. So each look reviews the groups that have offsets of a promoted topic here, and no recorded copy.
-// If the group has committed, only the other cluster can tell it from a new one, and so is asked. A group that has offsets only there is
-// marked as early before it moves, because a way back would replace those offsets at its first commit here.
+// If the group has committed, only the other cluster can tell it from a new one, and so is asked. In a reversed topic the way back does
+// that instead, before it replaces the offsets there; see NeverCopied.
 //
 // The first review after the promotion must have a response. Without one, a group that has had no members is marked without copies:
 // nobody can tell. The task then repeats it for reviewRetries. A request cannot store that it has reviewed, so it doubts such commits
@@ -96,7 +96,7 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 		if w.byName[t.Name], w.marks[t.Name], watched[mark] = t, mark, true; !t.Mirrored() && w.memory.note(reviewKey(mark)) == reviewDue {
 			w.unreviewed[t.Name] = true
 		}
-		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.mayGainGroups(t)
+		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.getsLaterReviews(t)
 	}
 	marked := map[string]bool{}
 	for _, key := range w.memory.keys(prefixGroup) {
@@ -123,29 +123,6 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 func (w *lateWatch) getsLaterReviews(t mirror.Topic) bool {
 	note := w.memory.note(reviewKey(w.marks[t.Name]))
 	return w.env.Source != nil && t.Promotion != nil && !t.Promotion.Reverse && (note == reviewDue || note == reviewDone)
-}
-
-// mayGainGroups reports whether groups that appear in the other cluster may still move to a promoted topic.
-func (w *lateWatch) mayGainGroups(t mirror.Topic) bool {
-	isReversed := w.env.Source != nil && t.Promotion != nil && t.Promotion.Reverse && w.memory.has(reviewKey(w.marks[t.Name]))
-	return isReversed || w.getsLaterReviews(t)
-}
-
-// withGroupsThere adds the selected groups of the other cluster to some names. The status shows if that cannot be reached.
-func (w *lateWatch) withGroupsThere(ctx context.Context, names []string, marked int) []string {
-	if marked >= maxGroups || !slices.ContainsFunc(w.topics, w.mayGainGroups) {
-		return names
-	}
-	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
-	defer cancel()
-	groups, _ := listGroups(ctx, w.env.Source)
-	for _, g := range groups[:min(len(groups), maxGroups)] {
-		if !g.share && w.env.HasGroup(g.name) {
-			names = append(names, g.name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // endReviews leaves only those first reviews due that are to be repeated.
@@ -176,7 +153,7 @@ func (w *lateWatch) review(s *suspect, here mirror.Group, offsets []mirror.Group
 // readGroups looks at the groups whose groupKey is marked, or in a review at all.
 func (w *lateWatch) readGroups(ctx context.Context, marked map[string]bool) error {
 	names, unread := w.env.Target.Groups.List(ctx)
-	names, now := w.withGroupsThere(ctx, names, len(marked)), w.env.Task.Now()
+	now := w.env.Task.Now()
 	maps.DeleteFunc(w.reviewed, func(_ string, at time.Time) bool { return now.Sub(at) >= reviewInterval || len(w.unreviewed) > 0 })
 	names = slices.DeleteFunc(names, func(name string) bool {
 		isDue := w.reviewsAll && w.reviewed[name].IsZero()
@@ -227,7 +204,7 @@ func (w *lateWatch) storedMarks(group string) topicMarks {
 	return marks
 }
 
-// readThere returns the other cluster's offsets of the groups whose copies may be unknown, or that may have none.
+// readThere returns the other cluster's offsets of the groups that have committed here, and whose copies may be unknown.
 func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[string]sourceGroup {
 	var asked []sourceGroup
 	for _, g := range groups {
@@ -235,12 +212,9 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 		isReplaced := func(o mirror.GroupOffset) bool {
 			mark := w.marks[o.Topic]
 			isFirst := w.unreviewed[o.Topic] && !g.OnlyMembersCommit && (o.Early || !marks[mark] || marks[latePrefix+mark])
-			return !o.Copied && (isFirst || w.getsLaterReviews(w.byName[o.Topic]) && !marks[mark] && !marks[earlyPrefix+mark])
+			return !o.Copied && (isFirst || w.judgesMove(w.byName[o.Topic], g.Name, marks))
 		}
-		offsets := offsetsByTopic(g)
-		mayBeNew := func(t mirror.Topic) bool { return w.awaitsMove(t, marks, offsets) }
-		isAsked := slices.ContainsFunc(g.Offsets, isReplaced) || slices.ContainsFunc(w.topics, mayBeNew)
-		if isAsked && !g.Reserved && !g.Share && w.env.HasGroup(g.Name) {
+		if !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
 			asked = append(asked, sourceGroup{name: g.Name, err: site.ErrOmitted})
 		}
 	}
@@ -256,24 +230,21 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 	return all
 }
 
-// awaitsMove reports whether a group has no offset here in a promoted topic, and would need those of the other cluster if it has any.
-func (w *lateWatch) awaitsMove(t mirror.Topic, marks topicMarks, offsets map[string][]mirror.GroupOffset) bool {
+// judgesMove reports whether a group's commit in a promoted topic is to be compared with its present offsets in the other cluster: it has
+// had no copy, and no such commit has been judged.
+func (w *lateWatch) judgesMove(t mirror.Topic, group string, marks topicMarks) bool {
 	mark := w.marks[t.Name]
-	return len(offsets[t.Name]) == 0 && (!marks[mark] || marks[earlyPrefix+mark]) && w.mayGainGroups(t)
+	return w.getsLaterReviews(t) && (!marks[mark] || marks[earlyPrefix+mark] && w.committed[copiesKey(mark, group)].IsZero())
 }
 
 // check decides about each of a group's topics.
 func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 	marks, offsets := w.storedMarks(here.Name), offsetsByTopic(here)
-	before, withOriginals := maps.Clone(marks), map[string]bool{}
-	for p := range there.offsets {
-		withOriginals[p.topic] = true
-	}
+	before := maps.Clone(marks)
 	for _, t := range w.topics {
 		mark := w.marks[t.Name]
 		isReviewed := len(offsets[t.Name]) > 0 && (w.unreviewed[t.Name] || w.getsLaterReviews(t) && !marks[mark])
-		isUncopied := withOriginals[t.Name] && w.awaitsMove(t, marks, offsets)
-		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && !isReviewed && !isUncopied {
+		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && !isReviewed {
 			continue
 		}
 		key := copiesKey(mark, here.Name)
@@ -282,12 +253,10 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 		if l := w.late[here.Name]; l != nil {
 			s.learn(l)
 		}
-		if s.observe(offsets[t.Name]); isUncopied {
-			s.awaitMove(there)
-		} else if w.unreviewed[t.Name] {
+		if s.observe(offsets[t.Name]); w.unreviewed[t.Name] {
 			w.review(&s, here, offsets[t.Name], marks[mark], there)
-		} else if isReviewed && !s.early && s.reviewLater(there) {
-			marks[mark] = true // also if it has skipped nothing so far, as after a reset; it may then read on
+		} else if s.used && w.judgesMove(t, here.Name, marks) {
+			s.takeOriginals(there) // judge ends the suspicion if it is not further here, as after a reset
 		}
 		if s.late || s.early {
 			marks[mark] = marks[mark] || !t.Mirrored()
@@ -295,7 +264,7 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 		}
 		if marks[latePrefix+mark], marks[earlyPrefix+mark] = s.late, s.early; s.late || s.early {
 			w.notes[key], w.kept[key] = s.note(), true
-			if !s.used && (len(offsets[t.Name]) > 0 || s.early) && !isOfTasks(here) {
+			if !s.used && (len(offsets[t.Name]) > 0 || s.early && here.HasMembers) && !isOfTasks(here) {
 				w.undecided.add(s.undecided(), here.Name)
 			}
 		} else {

@@ -346,19 +346,7 @@ func TestMembersWithoutACopy(t *testing.T) {
 		},
 		"paused until it has committed": func(w *world) { join(w); w.cutOver(mirror.Promotion{}) },
 		"paused until before that":      func(w *world) { join(w); w.cutOver(mirror.Promotion{}); w.refresh() },
-		"it appears during the way back": func(w *world) {
-			w.cutOver(mirror.Promotion{Reverse: true})
-			w.refresh()
-			for _, offset := range []int64{3, 5} {
-				w.commit("g", "a", offset, "")
-				w.refresh()
-			}
-			w.healthy()
-			w.unwatched(w.request(), "group g: its consumers begin.*"+backToFive)
-			w.commitHere()
-			w.commit("g", "a", 20, "") // as the way back does
-		},
-		"it appears afterwards": func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); join(w) },
+		"it appears afterwards":         func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); join(w) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newGroupWorld(t)
@@ -382,6 +370,12 @@ func TestMembersWithoutACopy(t *testing.T) {
 func TestLaterReviewsSpare(t *testing.T) {
 	for name, event := range map[string]func(*world){
 		"a reset": func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); w.commit("g", "a", 5, "") },
+		"a reset right after the last commit there": func(w *world) {
+			w.cutOver(mirror.Promotion{})
+			w.commit("g", "a", 3, "")
+			w.refresh()
+			w.commit("g", "a", 5, "")
+		},
 		"a way back": func(w *world) {
 			w.cutOver(mirror.Promotion{Reverse: true})
 			w.refresh()
@@ -405,4 +399,16 @@ func TestLaterReviewsSpare(t *testing.T) {
 			w.healthy()
 		})
 	}
+}
+
+// Goal: the remedy for a group that has read beyond the cut there skips no record here. Method: it commits 25 there after a cut at 20.
+func TestGroupBeyondTheCut(t *testing.T) {
+	w := newGroupWorld(t)
+	w.fill("a", 20, 20)
+	w.cutOver(mirror.Promotion{})
+	w.refresh()
+	w.commit("g", "a", 25, "")
+	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 30})
+	w.refresh()
+	w.warns("group g: ", "--to-offset 20 ")
 }

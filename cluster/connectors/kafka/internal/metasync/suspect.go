@@ -43,22 +43,29 @@ type suspect struct {
 	late, early bool // its marks
 	used        bool // it has committed here
 	simple      bool // members do not vouch for it, since nobody has ever joined it in the other cluster, or it may have had no copy
+	complete    bool // copies has all of its offsets in the other cluster
 	copies      copies
 	own         copies // what it has committed here
 }
 
-// noteSimple follows the copies in the note of a simple suspect.
-const noteSimple = " simple"
+// These words may follow the copies in a suspect's note.
+const noteSimple, noteComplete = " simple", " complete"
 
 func storedSuspect(t mirror.Topic, note string) suspect {
-	return suspect{topic: t, copies: parseCopies(note), simple: strings.HasSuffix(note, noteSimple)}
+	return suspect{
+		topic: t, copies: parseCopies(note), simple: strings.Contains(note, noteSimple), complete: strings.Contains(note, noteComplete),
+	}
 }
 
 func (s *suspect) note() string {
+	note := s.copies.String()
 	if s.simple {
-		return s.copies.String() + noteSimple
+		note += noteSimple
 	}
-	return s.copies.String()
+	if s.complete {
+		note += noteComplete
+	}
+	return note
 }
 
 // membersContinue reports whether members have continued at the copies. Those of a simple group are not meant for members.
@@ -72,7 +79,7 @@ func (s *suspect) learn(l *lateGroup) {
 		s.simple = l.simple
 	}
 	for p, offset := range l.originals {
-		if p.topic == s.topic.Name {
+		if _, isKnown := s.copies[p.number]; p.topic == s.topic.Name && (!isKnown || s.topic.Mirrored()) {
 			s.copies[p.number] = offset
 		}
 	}
@@ -100,7 +107,7 @@ func (s *suspect) isExact() bool {
 func (s *suspect) lacksCopies() bool {
 	for n := range s.own {
 		if _, has := s.copies[n]; !has {
-			return !s.topic.Mirrored()
+			return !s.topic.Mirrored() && !s.complete
 		}
 	}
 	return false
@@ -123,24 +130,17 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, th
 	}
 }
 
-// reviewLater finds a group that was never copied, and is further here than in the other cluster. Offsets beyond the cut are not its own
-// there: they are those of an earlier way back, or of records that are not here. It reports whether the group has any of its own.
-func (s *suspect) reviewLater(there sourceGroup) (hasOriginals bool) {
-	for n, own := range s.own {
-		original, has := there.offsets[partition{s.topic.Name, n}]
-		if cut := s.topic.Promotion.Cut; has && int(n) < len(cut) && original.offset <= cut[n] {
-			s.copies[n], s.early, hasOriginals = original.offset, s.early || own > original.offset, true
-		}
-	}
-	return hasOriginals
-}
-
-// awaitMove takes a group that has offsets only in the other cluster.
-func (s *suspect) awaitMove(there sourceGroup) {
+// takeOriginals suspects a group without a copy if it has offsets in the other cluster. Records beyond the cut there are not here.
+func (s *suspect) takeOriginals(there sourceGroup) {
 	for p, original := range there.offsets {
-		if p.topic == s.topic.Name {
-			s.copies[p.number], s.early = original.offset, true
+		if p.topic != s.topic.Name {
+			continue
 		}
+		var cut record.Offset // of a partition that was added there
+		if all := s.topic.Promotion.Cut; int(p.number) < len(all) {
+			cut = all[p.number]
+		}
+		s.copies[p.number], s.complete, s.early = min(original.offset, cut), true, true
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -57,4 +58,14 @@ func lookOnce(ctx context.Context, env *site.Env, topics []mirror.Topic, stage S
 
 func uncheckedCommits(err error) error {
 	return fmt.Errorf("whether consumers have skipped records is unknown, because the groups here cannot be read: %w", err)
+}
+
+// NeverCopied returns site.Env.NeverCopied. A mirror that was added after a topic's promotion does not know, and says false.
+func NeverCopied(env *site.Env) func(group string, p mirror.Partition) bool {
+	m, promoted := newMemory(env), site.Promoted(env)
+	return func(group string, p mirror.Partition) bool {
+		mark := topicMark(p.ID)
+		isKnown := !promoted[p.ID] || m.note(prefixTopic+p.Topic) == noteSelected || m.has(reviewKey(mark))
+		return isKnown && !slices.Contains(strings.Fields(m.note(groupKey(group))), mark)
+	}
 }

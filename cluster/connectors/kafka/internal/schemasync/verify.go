@@ -4,9 +4,11 @@ package schemasync
 // every key and value of the copies as review.go does, and decodes them all. It remembers only the first finding of each kind.
 //
 // Among many binary keys, some look like the wire format. So what is found in a topic's keys counts only if the other registry has a
-// subject for them or lists one of their IDs, if an ID repeats, or if most of them look like that. The same holds for its values.
+// subject for them or lists one of their IDs, if different ones have one ID, or if most of them look like that.
+// The same holds for its values.
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -15,7 +17,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/state/schema"
 )
 
 // verifiedBytes is the size of each read.
@@ -61,8 +62,8 @@ type verifier struct {
 type verifiedPart struct {
 	isKey         bool
 	framed, other int64               // how many are in the wire format, and how many are not
-	last          schema.ID           // the latest sure one
-	isBorneOut    bool                // a sure ID has followed itself, or is listed
+	last          []byte              // the latest one with a sure ID
+	isBorneOut    bool                // a sure ID has followed itself with other bytes, or is listed
 	found         map[omission]string // where each was first seen
 }
 
@@ -152,7 +153,10 @@ func (v *verifier) judge(ctx context.Context, part *verifiedPart, b []byte, p mi
 	hasRegistry := v.hasRegistry(ctx)
 	isListed := v.registries.subjectsOf[id] != nil
 	if one.evidence == sure {
-		part.isBorneOut, part.last = part.isBorneOut || isListed || id == part.last, id
+		repeatsID := bytes.HasPrefix(part.last, b[:prefixBytes]) && !bytes.Equal(part.last, b)
+		if part.isBorneOut = part.isBorneOut || isListed || repeatsID; !part.isBorneOut {
+			part.last = append(part.last[:0], b...)
+		}
 	}
 	if !hasRegistry {
 		return

@@ -14,7 +14,7 @@ func TestVerifyReadsAllRecords(t *testing.T) {
 	w.host(&hosted{}).add("orders-value", 1, 1, "1")
 	orders := w.Mirror("orders", 1, nil)
 	text := w.Mirror("text", 1, nil)
-	for _, value := range [][]byte{[]byte("plain"), framed(77), []byte("plain")} { // one looks like an ID by chance
+	for _, value := range [][]byte{[]byte("plain"), framed(77), framed(77), []byte("plain")} { // one looks like an ID by chance
 		w.produceValue(text, value)
 	}
 	details := func() string {
@@ -35,7 +35,7 @@ func TestVerifyReadsAllRecords(t *testing.T) {
 	w.config[keyUnchecked] = "orders"
 	w.is(details(), "")
 
-	for _, value := range [][]byte{[]byte("plain"), []byte("plain"), framed(77)} { // a few records of another format
+	for _, value := range [][]byte{[]byte("plain"), []byte("plain"), append(framed(77), 4)} { // a few records of another format
 		w.produceValue(text, value)
 	}
 	verified := []mirror.VerifiedTopic{{Name: "text"}}
