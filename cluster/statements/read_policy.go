@@ -207,8 +207,11 @@ func (r readPolicy) reject(warnings []string) error {
 	if err := r.needRead(r.sources); err != nil {
 		return err
 	}
-	return notCurrentAt(r.at, fault.New(fault.PolicyViolation, "%s", strings.TrimPrefix(warnings[0], warningPrefix)).
-		WithHint("to read it all the same, SET '%s' = 'warn'", onWarning))
+	hint := "to read it all the same, SET '" + onWarning + "' = 'warn'"
+	if strings.HasPrefix(r.who.ClientID, "pg_dump") { // its user cannot run SET
+		hint = "the dump would be incomplete or out of date; to accept that, run it with PGOPTIONS='-c " + onWarning + "=warn'"
+	}
+	return notCurrentAt(r.at, fault.New(fault.PolicyViolation, "%s", strings.TrimPrefix(warnings[0], warningPrefix)).WithHint("%s", hint))
 }
 
 func notCurrentAt(at syntax.Pos, err error) error {

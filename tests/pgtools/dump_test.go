@@ -4,6 +4,7 @@ package pgtools
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -67,4 +68,23 @@ func TestDumpKeepsWhatPostgresLacks(t *testing.T) {
 			t.Errorf("%s: %s is not in\n%s", c.statement, c.part, script)
 		}
 	}
+}
+
+// Goal: a dump fails rather than lack rows. Method: a record that the table cannot read. The remedy and a dump of the schema succeed.
+func TestDumpFailsIfIncomplete(t *testing.T) {
+	node, program := startNode(t, servers.Postgres(t)), servers.PostgresProgram(t, "pg_dump")
+	node.psql(t, "-c", "CREATE TABLE b (id int PRIMARY KEY, v text); INSERT INTO b VALUES (1, 'x'), (2, '7')",
+		"-c", "CREATE OR REPLACE TABLE b (id int PRIMARY KEY, v int)")
+	for _, form := range []string{"--data-only", "--inserts"} {
+		out, err := exec.CommandContext(t.Context(), program, form, "-d", string(node)).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "PGOPTIONS='-c read.on.warning=warn'") {
+			t.Errorf("%s: %v: %s", form, err, out)
+		}
+	}
+	accepting := exec.CommandContext(t.Context(), program, "--data-only", "-d", string(node))
+	accepting.Env = append(os.Environ(), "PGOPTIONS=-c read.on.warning=warn")
+	if out, err := accepting.CombinedOutput(); err != nil || !strings.Contains(string(out), "\n2\t7\n") {
+		t.Errorf("%v: %s", err, out)
+	}
+	node.dump(t)
 }

@@ -32,7 +32,12 @@ const (
 	roleSetting      = "role"
 	userSetting      = "session_authorization"
 	dialectProperty  = "dialect"
+
+	onWarningProperty = "read.on.warning"
 )
+
+// isDump recognizes the programs that show warnings only with --verbose. They would write an incomplete dump, and report success.
+func isDump(application string) bool { return application == "pg_dump" || application == "pg_dumpall" }
 
 // with takes a normalized value.
 func (s settings) with(key, value string) *settings {
@@ -57,6 +62,9 @@ func (c *conn) initSettings(options map[string]string) error {
 		defaults.values["is_superuser"] = "on"
 	}
 	c.settings = scopedSettings{defaults, defaults}
+	if _, chosen := options[onWarningProperty]; !chosen && isDump(options["application_name"]) {
+		options[onWarningProperty] = "error"
+	}
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		if err := c.set(name, options[name], false); err != nil {
 			return err
