@@ -2,9 +2,11 @@ package postgres
 
 import (
 	"context"
+	"errors"
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -31,6 +33,7 @@ func (c *conn) executeStatement(ctx context.Context, parsed syntax.Statement, re
 	}
 	verb, _ := syntax.WritesRows(parsed)
 	w := &pendingWrite{tag: writeTag(parsed), writesRows: verb != "", sentBytes: len(request.Text) + valueBytes, complete: true}
+	w.reportsDoubt = reportsDoubt(parsed)
 	return c.executeWrite(ctx, w, func() (statements.Result, error) {
 		results, err := c.server.engine.Execute(ctx, request)
 		if err != nil {
@@ -46,6 +49,29 @@ type pendingWrite struct {
 	writesRows bool // it counts against the quota of produced bytes
 	sentBytes  int  // of the statement, and of the data that has been charged since
 	complete   bool // the engine has all of its data, and so may commit it
+
+	reportsDoubt bool // see the function of that name
+}
+
+// reportsDoubt is true for a statement that has had no effect if it fails, unless its error is completionUnknown.
+func reportsDoubt(parsed syntax.Statement) bool {
+	switch st := parsed.(type) {
+	case *syntax.Refresh: // it only waits
+		return true
+	case *syntax.Modify:
+		return st.Verb != "TRUNCATE" // that empties one table after the other
+	case *syntax.Insert:
+		return st.OnConflict != nil
+	}
+	return false
+}
+
+// mayHaveTakenEffect is for a statement that has failed after its interruption.
+func (w *pendingWrite) mayHaveTakenEffect(err error) bool {
+	if w.reportsDoubt && !errors.Is(err, fault.Closing) { // a closing node replaces the statement's own error
+		return errorResponse("ERROR", err).Code == completionUnknown
+	}
+	return w.complete
 }
 
 // executeWrite is the only way in which a connection changes the cluster. It keeps the rules of the transaction and the quota around
@@ -62,7 +88,7 @@ func (c *conn) executeWrite(ctx context.Context, w *pendingWrite, run func() (st
 	}
 	result, err := run()
 	switch {
-	case err != nil && w.complete && ctx.Err() != nil:
+	case err != nil && ctx.Err() != nil && w.mayHaveTakenEffect(err):
 		c.tx.writes++
 		c.warn(warning, "the interrupted statement may have taken effect")
 	case err == nil, errorResponse("ERROR", err).Code == completionUnknown:

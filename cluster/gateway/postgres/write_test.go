@@ -107,6 +107,26 @@ func TestUpdateWaitsForTransaction(t *testing.T) {
 	})
 }
 
+// Goal: a statement that times out while it waits does not claim that it may have taken effect. Method: an open transaction holds it up.
+func TestInterruptedWaitHasNoEffect(t *testing.T) {
+	withTable(t, func(t *testing.T, w written) {
+		ok(t, w.execute("INSERT INTO t VALUES ('a', 1); CREATE MATERIALIZED VIEW v AS SELECT * FROM t"))
+		w.ask("SET statement_timeout = '3s'", "SET | I")
+		ok(t, w.node.Client().Transact(t.Context(), "other", func(tx *kafka.Tx) error {
+			_, err := tx.Produce(t.Context(), kafka.Record{Topic: "t", Key: []byte("a"), Value: []byte(`{"n":100}`)})
+			ok(t, w.execute("INSERT INTO t VALUES ('a', 2)"))
+			for _, text := range []string{
+				"UPDATE t SET n = n + 1", "DELETE FROM t", "INSERT INTO t VALUES ('a', 3) ON CONFLICT (id) DO UPDATE SET n = 3",
+				"REFRESH MATERIALIZED VIEW v",
+			} {
+				w.ask(text, "ERROR 57014 | I")
+			}
+			return err
+		}))
+		w.ask("UPDATE t SET n = n RETURNING n", "(n:23) | [2] | UPDATE 1 | I")
+	})
+}
+
 // Goal: a producer that never pauses starves no statement, and loses no record to one. Method: it writes other keys of all partitions.
 func TestUpdateBesideProducer(t *testing.T) {
 	t.Parallel()
