@@ -208,7 +208,7 @@ func (r *writeReader) evaluate() (*mutation.Outcome, error) {
 	env.BeforeScan = func(s sql.Source) error { return r.beforeScan(scanner, s) }
 	env.Batch = batch.Env{Parameters: w.request.Parameters, MemoryBytes: limit, Scope: w.writeScope(), Pace: r.pace}
 	env.Batch.Hold = func(bytes int64, operator string) error { return state.Grow(bytes-state.Held(), operator) }
-	env.Batch.Scope.Inexact = misreadingWarner(r.Warn)
+	env.Batch.Scope.Inexact, env.Batch.Scope.QuotesTexts = misreadingWarner(r.Warn), true
 	var failed error // the dialect ksql would go on with NULL
 	env.Batch.Scope.Failed = func(at syntax.Pos, why string) {
 		failed = cmp.Or(failed, error(syntax.Codef(expr.SQLState(why), at, "%s", expr.Message(why))))

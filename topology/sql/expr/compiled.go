@@ -40,6 +40,10 @@ type Scope struct {
 	// Failed is called when an expression fails for a row, and so is NULL. why is a constant without row data. It is called
 	// concurrently. It may be nil.
 	Failed func(at syntax.Pos, why string)
+	// QuotesTexts lets the reason of a failed cast quote its text after all, for a statement whose error only a reader of the rows gets.
+	//
+	// Unstable: it is for the engine.
+	QuotesTexts bool
 
 	// Inexact is called with a warning when a comparison or a function may differ from that of a type's database. certain is false
 	// during binding if that depends on the values; it is then called again for each such value. With nil, a value that its type's

@@ -133,8 +133,11 @@ func (c pgConverter) step(from, to row.Type) (s step, ok bool) {
 			if len(v.Text) > maxOperandBytes {
 				return c.fail(whyLargeOperand)
 			}
-			parsed := c.fail.unless(read(v))
-			if parsed.Set {
+			parsed, err := read(v)
+			if err != nil && c.scope.QuotesTexts && !c.folding && syntax.Errors(err) == nil {
+				err = syntax.Codef(SQLState(err.Error()), syntax.Pos{}, "%.100q is not valid for the type %s: %v", v.Text, pgtext.TypeName(to), err)
+			}
+			if parsed = c.fail.unless(parsed, err); parsed.Set {
 				c.checkText(&to, v.Text)
 			}
 			return parsed

@@ -2,6 +2,7 @@ package pgtext
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"regexp"
 	"slices"
@@ -18,6 +19,7 @@ var (
 	errTime      = sqlstate.Define("22007", "it is no date or time; write 2024-01-31, 10:15:00 or 2024-01-31 10:15:00+01")
 	errTimeField = sqlstate.Define("22008", "a field of the date or time is out of range")
 	errDayFirst  = sqlstate.Define("22007", row.ErrDayFirst.Error())
+	errDayOrder  = sqlstate.Define("22007", row.ErrDayOrder.Error())
 	errZone      = sqlstate.Define("22023", "the time zone is unknown; write one such as UTC or Europe/Berlin")
 )
 
@@ -77,7 +79,9 @@ func parseAnyTime(k row.Kind, s string, truncate bool) (local int64, stated *tim
 	m := isoTime.FindStringSubmatch(s)
 	if m == nil { // names of months, AM and PM, and other orders of the fields
 		t, err := row.ParseTime(k, s)
-		if err != nil {
+		if errors.Is(err, row.ErrDayOrder) {
+			return 0, nil, errDayOrder
+		} else if err != nil {
 			return 0, nil, errTime
 		}
 		if statedZone.MatchString(s) {

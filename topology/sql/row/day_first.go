@@ -14,6 +14,11 @@ import (
 // Unstable: it is for the engine.
 var ErrDayFirst = errors.New("a date begins with the day, while PostgreSQL takes the month first; write 2024-01-31")
 
+// ErrDayOrder is the error for a date such as 01/03/2024, which may begin with the day or with the month.
+//
+// Unstable: it is for the engine.
+var ErrDayOrder = errors.New("it does not tell the day from the month; write the year first, as 2024-01-31")
+
 // BeginsWithDay reports whether a text is a valid date or timestamp that has a number for its day before another for its month.
 //
 // Unstable: it is for the engine.

@@ -18,7 +18,6 @@ var (
 	errNoDate    = errors.New("it is no date; write 2024-01-31 or 2024-01-31T10:15:00Z")
 	errNoTime    = errors.New("it is no time of day; write 10:15:00")
 	errNoSuchDay = errors.New("the calendar has no such day")
-	errDayOrder  = errors.New("it does not tell the day from the month; write the year first, as 2024-01-31")
 	errShortYear = errors.New("its year has fewer than four digits; write 2024-01-31")
 	errZone      = errors.New("its zone is not Z, UTC or an offset such as +01:00, and a short name stands for several zones")
 	errNoDays    = errors.New("as a number it is days since 1970, whole and within the years 1 to 9999")
@@ -196,7 +195,7 @@ func (m *moment) date() error {
 	case bWidth == named || dotted || a > 12 || a == b:
 		m.year, m.month, m.day, m.dayFirst = c, b, a, bWidth != named && a != b
 	default:
-		return errDayOrder
+		return ErrDayOrder
 	}
 	return nil
 }
