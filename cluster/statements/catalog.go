@@ -116,6 +116,8 @@ type query struct {
 	Beside bool   `json:"beside,omitempty"` // it replaces the query of Sink once it has caught up
 	Paused string `json:"paused,omitempty"` // the reason
 	Failed string `json:"failed,omitempty"` // the first expression that has failed and given NULL; 0.3.0 ignores it
+	// Misread has the warnings of pgtext.Misreading for the records that it has read. Release 0.3.0 ignores it.
+	Misread []string `json:"misread,omitempty"`
 
 	Takeover *takeover `json:"takeover,omitempty"` // its topic may still have rows of the query that it replaces
 	Trails   bool      `json:"trails,omitempty"`   // it has not caught up since a takeover upstream

@@ -181,3 +181,34 @@ func TestDayFirstWarningOfView(t *testing.T) {
 		w.equal(w.rows("SELECT CAST(d AS VARCHAR) FROM v", `["2024-01-31" "2024-01-31"]`).header.Notes, "[]")
 	})
 }
+
+// Goal: a failed expression and such a date do not hide each other. Method: both in either order, a restart, and RESUME.
+func TestDayFirstBesideFailure(t *testing.T) {
+	for _, texts := range [][]string{{"02.03.2024", "never"}, {"never", "02.03.2024"}} {
+		t.Run(texts[0], func(t *testing.T) {
+			withMember(t, cluster.Config{}, func(w world) {
+				w.do(inPostgres + "CREATE TABLE t (s text PRIMARY KEY); CREATE MATERIALIZED VIEW v AS SELECT s, s::date AS d FROM t")
+				for _, text := range texts {
+					w.do("INSERT INTO t VALUES ('" + text + "'); FLUSH")
+				}
+				w.ok(w.start())
+				w.do("FLUSH")
+				notes := fmt.Sprint(w.allNotes("SELECT * FROM v"))
+				w.has(notes, "has failed and given NULL", pgtext.DayFirstWarning)
+				_, remedy, _ := strings.Cut(notes, "RESUME ")
+				w.do("RESUME " + strings.Fields(remedy)[0])
+				w.equal(w.allNotes("SELECT * FROM v"), "[]")
+			})
+		})
+	}
+}
+
+// Goal: the error for a date with either order says so, and a write names the text. Method: a constant and a column.
+func TestAmbiguousDateIsNamed(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const why = "does not tell the day from the month"
+		w.do(inPostgres + "CREATE TABLE t (id int PRIMARY KEY, s text, d date); INSERT INTO t VALUES (1, '01/03/2024')")
+		w.rejects(inPostgres+"UPDATE t SET d = '01/03/2024'::date", "22007", why)
+		w.rejects(inPostgres+"UPDATE t SET d = s::date", "22007", `"01/03/2024" is not valid for the type date`, why)
+	})
+}

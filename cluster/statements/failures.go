@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -21,7 +20,7 @@ type failures struct {
 	mu sync.Mutex
 	at map[syntax.Pos]*Failure
 
-	unsaved atomic.Pointer[string] // query.Failed, until the catalog has it
+	unsaved sync.Map // by slotOf: the texts of query.Failed and query.Misread, until the catalog has them
 }
 
 // count keeps the newest reason.
@@ -55,26 +54,21 @@ const inexactMark = " may differ from the database's"
 // failureWait is how long a task waits for the catalog to take its query's first failure.
 const failureWait = 2 * time.Second
 
-// supersedes reports whether a text takes the place of an earlier one in query.Failed. The first stays, unless it is only the warning of a
-// doubtful time, which must not hide a failure.
-func supersedes(text, earlier string) bool {
-	return earlier == "" || pgtext.IsMisreading(earlier) && !pgtext.IsMisreading(text)
+// slotOf is the same for reasons of which only the first is kept. Each warning of a doubtful time has its own, so that it neither hides
+// a failure nor is hidden by one.
+func slotOf(why string) string {
+	if pgtext.IsMisreading(why) {
+		return why
+	}
+	return ""
 }
 
-// hasFailure reports whether Failed has a text that no other supersedes.
-func (q *query) hasFailure() bool { return q.Failed != "" && !pgtext.IsMisreading(q.Failed) }
-
-// claim makes the text of a failure the unsaved one and returns it, or returns nil if an earlier one stays.
-func (f *failures) claim(at syntax.Pos, why string) *string {
-	for {
-		earlier := f.unsaved.Load()
-		if earlier != nil && !supersedes(why, *earlier) {
-			return nil
-		}
-		if text := new(failureText(at, why)); f.unsaved.CompareAndSwap(earlier, text) {
-			return text
-		}
+// lacks reports whether a reason is still to be stored.
+func (q *query) lacks(why string) bool {
+	if pgtext.IsMisreading(why) {
+		return !q.Ended && !slices.Contains(q.Misread, why)
 	}
+	return !q.Ended && q.Failed == ""
 }
 
 func failureText(at syntax.Pos, why string) string {
@@ -92,17 +86,17 @@ func failureText(at syntax.Pos, why string) string {
 func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 	return func(at syntax.Pos, why string) {
 		f.count(at, why)
-		if q := e.read.Load().queries[app]; q == nil || q.Ended || !supersedes(why, q.Failed) {
+		if q := e.read.Load().queries[app]; q == nil || !q.lacks(why) {
 			return
 		}
-		text := f.claim(at, why)
-		if text == nil {
+		text, slot := failureText(at, why), slotOf(why)
+		if _, claimed := f.unsaved.LoadOrStore(slot, text); claimed {
 			return
 		}
 		save := func() (again bool, _ error) {
-			err := e.storeFailure(app, *text)
+			err := e.storeFailure(app, text)
 			if err == nil {
-				f.unsaved.CompareAndSwap(text, nil)
+				f.unsaved.Delete(slot)
 			}
 			return err != nil, err
 		}
@@ -124,7 +118,11 @@ func (e *Engine) storeFailure(app, text string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, failureWait)
 	defer cancel()
 	return e.change(ctx, func(draft *catalog) error {
-		if q := draft.queries[app]; q != nil && !q.Ended && supersedes(text, q.Failed) {
+		switch q := draft.queries[app]; {
+		case q == nil || !q.lacks(text):
+		case pgtext.IsMisreading(text):
+			draft.update(q, func(q *query) { q.Misread = append(slices.Clip(q.Misread), text) })
+		default:
 			draft.setFailed(app, text)
 		}
 		return nil
@@ -136,11 +134,20 @@ func (c *catalog) setFailed(app, text string) {
 	q.Failed, c.queries[app] = text, &q
 }
 
-// failureOf describes the first failed expression of a query, or returns "". h may be nil.
+// failureOf describes the first failed expression of a query and its doubtful times, or returns "". h may be nil.
 func failureOf(q *query, h *hosted) string {
-	text := q.Failed
+	failed, misread := q.Failed, slices.Clip(q.Misread)
 	if h != nil {
-		text = *cmp.Or(h.failures.unsaved.Load(), &q.Failed)
+		for slot, text := range h.failures.unsaved.Range {
+			if slot == "" {
+				failed = text.(string)
+			} else if !slices.Contains(misread, text.(string)) {
+				misread = append(misread, text.(string))
+			}
+		}
 	}
-	return text
+	if failed != "" {
+		misread = append([]string{failed}, misread...)
+	}
+	return strings.Join(misread, "; also, ")
 }

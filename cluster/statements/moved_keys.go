@@ -113,20 +113,21 @@ func (q *query) setMisfits(topic string, m sqlsource.Misfits) {
 // warnOfPartitioners sets Failed, unless the query has a failure.
 func (q *query) warnOfPartitioners() {
 	for _, topic := range q.topics() {
-		if !q.hasFailure() && q.Misfits[topic].All() {
+		if q.Failed == "" && q.Misfits[topic].All() {
 			q.Failed = clip(sqlsource.PartitionerWarning(topic))
 		}
 	}
 }
 
-// dismissFailure clears Failed for a RESUME. That accepts a partitioner only if the user was warned of it, and shows the next such warning.
+// dismissFailure clears Failed and Misread for a RESUME. That accepts a partitioner only if the user was warned of it, and shows the next
+// such warning.
 func (e *Engine) dismissFailure(q *query) {
 	for _, topic := range q.topics() {
 		if q.Failed == clip(sqlsource.PartitionerWarning(topic)) && e.ports.KnowDatabaseTypes() == nil {
 			q.setMisfits(topic, sqlsource.AcceptedPartitioner)
 		}
 	}
-	q.Failed = ""
+	q.Failed, q.Misread = "", nil
 	q.warnOfPartitioners()
 }
 
@@ -196,7 +197,7 @@ func (e *Engine) watchedTables(q *query) (tables []sql.Source) {
 // were acknowledged before it, and reports whether it had to replay a topic. It blocks.
 func (e *Engine) checkKeys(ctx context.Context, q *query) (replayed bool, _ error) {
 	h, began, tables := e.hosting(q), time.Now(), e.watchedTables(q)
-	if q.hasFailure() || e.unorderedTopic(q) != "" || len(tables) == 0 {
+	if q.Failed != "" || e.unorderedTopic(q) != "" || len(tables) == 0 {
 		if h != nil {
 			h.keysCheckedAt.Store(nil)
 		}

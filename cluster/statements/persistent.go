@@ -119,6 +119,7 @@ func (q *query) follow(old *query) {
 
 	// The warnings about the rows that it has written, which stay in the topic.
 	q.Failed = old.Failed
+	q.Misread = old.Misread
 	q.Misfits = old.Misfits
 	q.Trimmed = old.Trimmed
 	q.Replayed = old.Replayed
