@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
 	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -57,7 +58,9 @@ type source struct {
 	Label       label                 `json:"label,omitzero"`
 	// Dropped lists the columns that CREATE OR REPLACE has left out, whose values the records may still have. Release 0.3.0 ignores it.
 	Dropped []string `json:"dropped,omitempty"`
-	// DroppedKnown means that Dropped goes back to a time when the topic was empty. Release 0.3.0 drops both when it stores the source.
+	// DroppedTypes has their last types, by folded name.
+	DroppedTypes map[string]row.Type `json:"dropped_types,omitempty"`
+	// DroppedKnown means that Dropped goes back to a time when the topic was empty. Release 0.3.0 drops all three when it stores the source.
 	DroppedKnown bool `json:"dropped_known,omitempty"`
 
 	// These are for a captured table. Release 0.3.0 ignores them.

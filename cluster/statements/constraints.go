@@ -53,7 +53,11 @@ func (r *resolver) target(s sql.Source, at syntax.Pos) (*mutation.Target, error)
 		r.warnOfTruncatedKey(key)
 		return nil
 	}
-	return mutation.NewTarget(s, r.constraintsOf(s), env, r.rowScope(), at)
+	t, err := mutation.NewTarget(s, r.constraintsOf(s), env, r.rowScope(), at)
+	if declared := r.draft.sources[fold(s.Name)]; err == nil && declared != nil {
+		t.Dropped = declared.Dropped
+	}
+	return t, err
 }
 
 // rowScope is writeScope for the values and constraints of written rows.

@@ -198,6 +198,7 @@ func (b *binder) enterDeclared(c *syntax.Create, s sql.Source, old *source, owns
 	}
 	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, Constraints: constraints, owner: b.owner})
 	next.Dropped, next.DroppedKnown = droppedColumns(old, next), b.knowsDropped(old, next)
+	next.DroppedTypes = droppedTypes(old, next)
 	b.define(b.inheritAbsent(b.compared(next), old))
 	b.step.change.detail = "topic " + s.Topic
 	b.acceptUncaptured(s.Topic)

@@ -6,6 +6,7 @@ package statements
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,10 @@ import (
 const newKeyAdvice = "create a new table, fill it with INSERT INTO … SELECT … ON CONFLICT DO NOTHING, which keeps one row for each new " +
 	"key, DROP the old one, and RENAME the new one"
 
+// unlessUndone precedes a remedy. The statement that follows the remedy gets the same warning, since the records do not tell which
+// declaration has written them.
+const unlessUndone = "If this statement only undoes a replacement, and nothing was written in between, all is as before. Otherwise "
+
 // warnOfExistingRows says what a new declaration means for the records that its topic has. old may be nil.
 func (b *binder) warnOfExistingRows(old, next *source) {
 	if old == nil || hasOrigin(next.Source) {
@@ -31,6 +36,7 @@ func (b *binder) warnOfExistingRows(old, next *source) {
 		b.warnOfOtherTopic(old, next)
 		return
 	}
+	b.warnOfRejectedSchemas(old.Source, next.Source)
 	ofKey, ofValues := keyWarning(old, next), valueWarning(old, next)
 	if ofKey != "" && b.corrects(old.Source, next.Source, b.readsKeys) {
 		ofKey = ""
@@ -43,7 +49,8 @@ func (b *binder) warnOfExistingRows(old, next *source) {
 		notices, ofValues = append(notices, ofValues), ""
 	}
 	warnings := []string{
-		ofKey, ofValues, renameWarning(old, next), returnedWarning(old, next), unfilledWarning(old, next), unverifiedWarning(old, next),
+		ofKey, ofValues, renameWarning(old, next), returnedWarning(old, next), retypedWarning(old, next), unfilledWarning(old, next),
+		unverifiedWarning(old, next),
 	}
 	if cmp.Or(warnings...)+cmp.Or(notices...) == "" || b.isEmpty(next.Topic) {
 		return
@@ -105,8 +112,15 @@ func valueWarning(old, next *source) string {
 			"declare the inferred types again, and cast in a view"
 	}
 	return "the records of " + next.called() + " are not converted, but " + strings.Join(changes, ", and ") + ". Unless they were written " +
-		"so, existing rows have wrong values or are missing. In that case run the former declaration again before any write; then copy the " +
-		"rows to a new " + kindOf(next.Table) + " with INSERT INTO … SELECT and casts"
+		"so, existing rows have wrong values or are missing. " + unlessUndone + "run the former declaration again before any write; " +
+		"then copy the rows with casts: " + copyAdvice(next)
+}
+
+func copyAdvice(s *source) string {
+	if s.Table {
+		return "create a new table, and fill it with INSERT INTO … SELECT … ON CONFLICT DO NOTHING"
+	}
+	return "create a new stream, and fill it with INSERT INTO … SELECT"
 }
 
 // describedKey returns a text such as "(id INT) in the format KAFKA".
@@ -134,8 +148,8 @@ func keyWarning(old, next *source) string {
 		return streamKeyWarning(old, next)
 	}
 	return "the key of " + next.called() + " was " + was + ", and its records keep their keys, which are now read as " + is +
-		". Unless they were written so, rows are missing or have wrong values, and a write may replace another row. In that case declare " +
-		"the former key again before any write; then " + newKeyAdvice
+		". Unless they were written so, rows are missing or have wrong values, and a write may replace another row. " + unlessUndone +
+		"declare the former key again before any write; then " + newKeyAdvice
 }
 
 // streamKeyWarning is for a stream whose key differs. A KEY that is only added to the columns, or left out of them, changes no value.
@@ -154,8 +168,8 @@ func streamKeyWarning(old, next *source) string {
 		return describedKey(s.Source)
 	}
 	return "the records of " + next.called() + " keep their keys, which were read as " + described(old) + ", and are now read as " +
-		described(next) + ". Unless they were written so, existing rows have wrong values or NULL. In that case declare the former KEY " +
-		"again before any write; for another key, use CREATE STREAM … AS SELECT … PARTITION BY"
+		described(next) + ". Unless they were written so, existing rows have wrong values or NULL. " + unlessUndone +
+		"declare the former KEY again before any write; for another key, use CREATE STREAM … AS SELECT … PARTITION BY"
 }
 
 func (s *source) hasColumn(name string) bool {
@@ -184,9 +198,61 @@ func (b *binder) knowsDropped(old, next *source) bool {
 	return b.isEmptyWithin(next.Topic, time.Second) // a doubt costs only a later notice
 }
 
+// droppedTypes returns source.DroppedTypes of a new declaration, which has its Dropped.
+func droppedTypes(old, next *source) map[string]row.Type {
+	if len(next.Dropped) == 0 {
+		return nil
+	}
+	types := map[string]row.Type{}
+	maps.Copy(types, old.DroppedTypes)
+	for _, c := range old.Columns {
+		types[fold(c.Name)] = c.Type
+	}
+	maps.DeleteFunc(types, func(name string, _ row.Type) bool { return next.hasColumn(name) })
+	return types
+}
+
+// newFields lists the columns that read a field which the former declaration has not read. A format without names has none: a column
+// takes the field at its position, and valueWarning is for another number of them.
+func newFields(old, next *source) []string {
+	if !hasNamedValues(next.Source) && len(old.ValueSpec().Columns) > 0 {
+		return nil
+	}
+	return columnsBeyond(next, old)
+}
+
+// retypedColumns lists the dropped columns that are declared again with a type that does not keep their values.
+func retypedColumns(old, next *source) []string {
+	columns := next.ValueSpec().Columns
+	return slices.DeleteFunc(newFields(old, next), func(name string) bool {
+		was, dropped := old.DroppedTypes[fold(name)]
+		at := placeOf(columns, name)
+		return !dropped || at < 0 || keepsValues(was, columns[at].Type, true)
+	})
+}
+
+// readableFields is newFields without retypedColumns, which an UPDATE may be unable to read.
+func readableFields(old, next *source) []string {
+	retyped := retypedColumns(old, next)
+	return slices.DeleteFunc(newFields(old, next), func(name string) bool { return slices.Contains(retyped, name) })
+}
+
+func retypedWarning(old, next *source) string {
+	var columns []string
+	for _, name := range retypedColumns(old, next) {
+		columns = append(columns, syntax.QuoteName(name)+" ("+typeWithPrecision(old.DroppedTypes[fold(name)])+")")
+	}
+	if len(columns) == 0 {
+		return ""
+	}
+	return "the records of " + next.called() + " have kept their values of " + strings.Join(columns, ", ") + ", which an earlier " +
+		"declaration has dropped. Those are now read as another type, so rows that have one are wrong or missing; give the new column " +
+		"another name"
+}
+
 // addedColumns lists the new columns that are known to have been dropped, and the others.
 func addedColumns(old, next *source) (returned, others []string) {
-	for _, name := range columnsBeyond(next, old) {
+	for _, name := range readableFields(old, next) {
 		if slices.ContainsFunc(old.Dropped, func(dropped string) bool { return fold(dropped) == fold(name) }) {
 			returned = append(returned, name)
 		} else {
@@ -312,7 +378,7 @@ func (s *source) constraints() *mutation.Constraints {
 // unfilledWarning gives one UPDATE for all columns, since a changed row must satisfy each NOT NULL.
 func unfilledWarning(old, next *source) string {
 	var names, assignments, conditions []string
-	for _, name := range columnsBeyond(next, old) {
+	for _, name := range readableFields(old, next) {
 		value := "…"
 		if _, has := next.constraints().Defaults[name]; has {
 			value = "DEFAULT"
@@ -336,7 +402,7 @@ func unfilledWarning(old, next *source) string {
 
 func unverifiedWarning(old, next *source) string {
 	var violations []string
-	was, added := old.constraints(), columnsBeyond(next, old)
+	was, added := old.constraints(), newFields(old, next)
 	for _, name := range next.constraints().NotNull {
 		if !slices.Contains(was.NotNull, name) && !slices.Contains(added, name) {
 			violations = append(violations, syntax.QuoteName(name)+" IS NULL")

@@ -138,7 +138,7 @@ func TestRenamedAndReorderedKeys(t *testing.T) {
 }
 
 // Goal: UPDATE changes a record of an earlier schema unless that loses something. Method: add a column in each format, and fill it as
-// advised. The controls leave out a column and a nested field.
+// advised. The control leaves out a nested field.
 func TestUpdateOfEarlierSchema(t *testing.T) {
 	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
 		for _, format := range []string{"AVRO", "PROTOBUF", "JSON_SR"} {
@@ -150,10 +150,6 @@ func TestUpdateOfEarlierSchema(t *testing.T) {
 			w.do(declare(name, columns) + "INSERT INTO " + name + " VALUES (1, 2, NULL, '2024-01-01 00:00:00.000001', 1.25)")
 			w.do(w.advised(w.do(declare(name, columns+", e int DEFAULT 5")), "UPDATE"))
 			w.rows(inPostgres+"SELECT n, s, at::text, d, e FROM "+name, `[2,null,"2024-01-01 00:00:00.000001",1.25,5]`)
-			w.do(declare(name+"_a", "n int, m int") + "INSERT INTO " + name + "_a VALUES (1, 2, 3);" + declare(name+"_a", "n int"))
-			if _, err := w.try("UPDATE " + name + "_a SET n = 4"); err == nil {
-				t.Errorf("%s has lost a field", format)
-			}
 		}
 		const avro = " WITH (KAFKA_TOPIC = 'x', PARTITIONS = 1, VALUE_FORMAT = 'AVRO');"
 		w.do("CREATE TABLE x (id INT PRIMARY KEY, n INT, s STRUCT<a INT, b INT>)" + avro + "INSERT INTO x VALUES (1, 2, STRUCT(a := 3, b := 4))")
@@ -375,5 +371,37 @@ func TestReplacedInferredTypeGetsNotice(t *testing.T) {
 				w.has(notes, "were inferred", "n is read as DECIMAL(5, 1) instead of double precision")
 			}
 		}
+	})
+}
+
+// Goal: no warning about a column promises what its type or its format rules out. Method: a dropped column returns with another type, and
+// a table without field names gets a column and loses it again.
+func TestReplacementGivesOnlyTrueWarnings(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const b = "CREATE OR REPLACE TABLE b (id int PRIMARY KEY, n int"
+		w.do(inPostgres + b + ", old text); INSERT INTO b VALUES (1, 2, 'x');" + b + ");" + b + ", more int)")
+		notes := w.do(inPostgres + b + ", more int, old int DEFAULT 1)").Notes
+		w.has(notes, "old (text)", "another name")
+		w.equal(strings.Contains(fmt.Sprint(notes), "UPDATE"), "false")
+
+		const d, with = "CREATE OR REPLACE TABLE d (id int PRIMARY KEY, n int", ") WITH (VALUE_FORMAT = 'DELIMITED')"
+		w.do(inPostgres + d + ", m int" + with + "; INSERT INTO d VALUES (1, 2, 3)")
+		w.warns(d+", m int, c int DEFAULT 1"+with, "have NULL", false)
+		w.warns(d+", m int"+with, "warning", false)
+		w.warns(d+with, "the number of columns differs", true)
+		w.warns(d+", m int"+with, "warning", false)
+	})
+}
+
+// Goal: the remedy for another type works, and its own first step does not mislead. Method: follow it.
+func TestRetypedColumnRemedy(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const replace = inPostgres + "CREATE OR REPLACE TABLE r (id int PRIMARY KEY, v "
+		w.do(replace + "date); INSERT INTO r VALUES (1, '2024-03-01')")
+		w.has(w.do(replace+"timestamp)").Notes, "SELECT … ON CONFLICT DO NOTHING")
+		w.has(w.do(replace+"date)").Notes, "only undoes a replacement")
+		w.do(inPostgres + "CREATE TABLE next (id int PRIMARY KEY, v timestamp)")
+		w.do(inPostgres + "INSERT INTO next SELECT id, v::timestamp FROM r ON CONFLICT DO NOTHING")
+		w.rows(inPostgres+"SELECT v::text FROM next", `["2024-03-01 00:00:00"]`)
 	})
 }

@@ -3,6 +3,7 @@ package schemaformat
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/serde/registered"
@@ -12,14 +13,16 @@ import (
 
 // Covers returns a test of whether the columns of s hold all that a value has, whichever schema it was written with. They do if each
 // field of that schema is a column, and writing those columns with that schema gives the same bytes. So no nested field or digit is lost.
-func (f withRegistry) Covers(s format.Spec) func(value []byte) (bool, error) {
+//
+// The fields named in dropped need no column, in a schema that SQL has derived. In another producer's schema they are that producer's.
+func (f withRegistry) Covers(s format.Spec, dropped []string) func(value []byte) (bool, error) {
 	written := &registered.Reader[func([]byte) bool]{Registry: f.registry, Type: f.kind}
 	written.Prepare = func(text schema.Schema, find finder) (func([]byte) bool, error) {
 		l, err := f.parse(text, find)
 		if err != nil {
 			return nil, err
 		}
-		return roundTrip(l, s), nil
+		return roundTrip(l, s, dropped), nil
 	}
 	return func(value []byte) (bool, error) {
 		survives, payload, err := written.Open(value)
@@ -27,15 +30,28 @@ func (f withRegistry) Covers(s format.Spec) func(value []byte) (bool, error) {
 	}
 }
 
-func roundTrip(l layout, s format.Spec) (survives func(payload []byte) bool) {
+func roundTrip(l layout, s format.Spec, dropped []string) (survives func(payload []byte) bool) {
 	never := func([]byte) bool { return false }
 	declared, found := s.Columns, columnsOf(l.root().fields, s.Columns)
-	if len(found) == 0 || slices.Contains(found, -1) {
+	if len(found) == 0 {
 		return never
 	}
 	s.Columns = nil
-	for _, at := range found {
-		s.Columns = append(s.Columns, declared[at])
+	for i, f := range l.root().fields {
+		written, err := f.natural()
+		switch at := found[i]; {
+		case at >= 0 && err != nil:
+			s.Columns = append(s.Columns, declared[at])
+		case at >= 0:
+			s.Columns = append(s.Columns, row.Column{Name: declared[at].Name, Type: narrowed(declared[at].Type, written)})
+		case err == nil && l.derived() && slices.ContainsFunc(dropped, func(name string) bool { return strings.EqualFold(name, f.name) }):
+			if _, isJSON := l.(*jsonLayout); isJSON && written.Kind == row.Double { // its numbers have any digits
+				written = row.Of(row.Numeric)
+			}
+			s.Columns = append(s.Columns, row.Column{Name: f.name, Type: written})
+		default:
+			return never
+		}
 	}
 	read, errRead := l.reader(s, format.AllSlots(len(s.Columns)))
 	write, errWrite := l.writer(s)
@@ -50,4 +66,27 @@ func roundTrip(l layout, s format.Spec) (survives func(payload []byte) bool) {
 		again, err := write(nil, r)
 		return err == nil && bytes.Equal(again, payload)
 	}
+}
+
+// narrowed returns a declared type with the written types in the places where it is only wider, as VARCHAR is than INT. The schema
+// cannot write the wider type, although that holds each of its values.
+func narrowed(declared, written row.Type) row.Type {
+	isWhole := written.Kind == row.Int || written.Kind == row.BigInt
+	isExact := isWhole || written.Kind == row.Decimal
+	switch k := declared.Kind; {
+	case k == row.Varchar && (isWhole || written.Kind == row.Boolean), k == row.Double && written.Kind == row.Int, k == row.BigInt && isWhole,
+		k == row.Numeric && isExact, k == row.Decimal && isExact && declared.Scale >= written.Scale:
+		return written
+	case k != written.Kind:
+	case declared.Element != nil:
+		declared.Element = new(narrowed(*declared.Element, *written.Element))
+	case k == row.Struct:
+		declared.Fields = slices.Clone(declared.Fields)
+		for i, f := range declared.Fields {
+			if at := slices.IndexFunc(written.Fields, func(w row.Column) bool { return w.Name == f.Name }); at >= 0 {
+				declared.Fields[i].Type = narrowed(f.Type, written.Fields[at].Type)
+			}
+		}
+	}
+	return declared
 }

@@ -184,7 +184,8 @@ func (f withRegistry) check(ctx context.Context, subject string, s schema.Schema
 		return nil
 	case len(found) > 0:
 		return schema.Refuse(schema.Incompatible, "the schema is not compatible with an earlier one of the subject %q: %s; "+
-			"change the columns, or the level of the subject", subject, strings.Join(found, "; "))
+			"change the columns; or, if all consumers of the topic can read both schemas, change the level of the subject: "+
+			"millstream schema compat %s --set none", subject, strings.Join(found, "; "), subject)
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 func FieldCheck(s source.Source, formats format.Formats) (covers func(value []byte) bool) {
 	spec := s.ValueSpec()
 	if f, can := formats[s.ValueFormat].(coveringFormat); can {
-		test := f.Covers(spec)
+		test := f.Covers(spec, nil)
 		return func(value []byte) bool {
 			covered, err := test(value)
 			return covered || err != nil // the reader has reported that

@@ -31,6 +31,8 @@ const (
 // so they must run within expr.Interruptible. Their errors are *syntax.Error.
 type Target struct {
 	source.Source
+	Dropped []string // the columns that earlier declarations had, whose values a changed row may lose
+
 	env   source.Env
 	scope expr.Scope
 	at    syntax.Pos

@@ -5,7 +5,8 @@ package mutation
 //
 //   - A JSON object keeps the text of all members but those of the assigned columns.
 //   - The formats without names have nothing that a reader does not see, and are written anew.
-//   - So is a record with a schema of which the columns hold everything, such as the one from before a column was added.
+//   - So is a record with a schema of which the columns hold everything, such as the one from before a column was added or
+//     widened. It loses only the fields of the columns that the table has dropped.
 //   - Any other record is refused.
 //
 // Example: SET n = 2 makes {"id":1,"N":1,"note":"x"} into {"id":1,"note":"x","n":2}.
@@ -52,10 +53,10 @@ func (t *Target) reencode(old *stored, r row.Row, assigned []int) (source.Record
 
 // coveringFormat can test whether some columns hold all that a value has.
 type coveringFormat interface {
-	Covers(s format.Spec) func(value []byte) (bool, error)
+	Covers(s format.Spec, dropped []string) func(value []byte) (bool, error)
 }
 
-var errOtherSchema = errors.New("its schema has fields or digits that the columns do not hold")
+var errOtherSchema = errors.New("its schema has fields, types or digits that the columns do not hold")
 
 func (t *Target) checkSchema(value []byte) error {
 	if t.covers == nil {
@@ -63,7 +64,7 @@ func (t *Target) checkSchema(value []byte) error {
 		if !can {
 			return errOtherSchema
 		}
-		t.covers = f.Covers(t.ValueSpec())
+		t.covers = f.Covers(t.ValueSpec(), t.Dropped)
 	}
 	if covered, err := t.covers(value); covered || err != nil {
 		return err
