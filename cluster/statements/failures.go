@@ -134,20 +134,37 @@ func (c *catalog) setFailed(app, text string) {
 	q.Failed, c.queries[app] = text, &q
 }
 
-// failureOf describes the first failed expression of a query and its doubtful times, or returns "". h may be nil.
+// failureOf describes the first failed expression of a query, or returns "". h may be nil.
 func failureOf(q *query, h *hosted) string {
-	failed, misread := q.Failed, slices.Clip(q.Misread)
+	if h != nil {
+		if text, unsaved := h.failures.unsaved.Load(""); unsaved {
+			return text.(string)
+		}
+	}
+	return q.Failed
+}
+
+// withMisreadings adds the doubtful times of a query's records to another warning, which may be "". They must neither hide that nor be
+// hidden, because one RESUME ends both. h may be nil.
+func withMisreadings(warning string, q *query, h *hosted) string {
+	texts := slices.Clip(q.Misread)
 	if h != nil {
 		for slot, text := range h.failures.unsaved.Range {
-			if slot == "" {
-				failed = text.(string)
-			} else if !slices.Contains(misread, text.(string)) {
-				misread = append(misread, text.(string))
+			if slot != "" {
+				texts = append(texts, text.(string))
 			}
 		}
 	}
-	if failed != "" {
-		misread = append([]string{failed}, misread...)
+	all := warning
+	for _, text := range texts {
+		if all == "" {
+			all = text
+		} else if !strings.Contains(all, text) {
+			all += "; also, " + text
+		}
 	}
-	return strings.Join(misread, "; also, ")
+	if warning == "" && all != "" {
+		return all + "; " + q.misreadingRemedy()
+	}
+	return all
 }

@@ -74,7 +74,7 @@ func (e *Engine) rebuildSuperseded(ctx context.Context, queries []*query) (err e
 		if q = l.of.queries[q.App]; q == nil || ms <= q.TruncatedMs || h == nil || !h.runs() {
 			continue
 		}
-		warns := e.renewReport(h).Degraded.Any() || h.deadLetters.Load() || failureOf(q, h) != "" || q.Trimmed != nil
+		warns := e.renewReport(h).Degraded.Any() || h.deadLetters.Load() || q.Failed != "" || len(q.Misread) > 0 || q.Trimmed != nil
 		if !warns && e.ports.Now().Sub(time.UnixMilli(ms)) < truncationAge {
 			continue
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/expr"
-	"github.com/millstream-io/millstream/topology/sql/pgtext"
 )
 
 // awaitFilled waits until a view has caught up, so that the next SELECT sees its rows, and otherwise returns a note.
@@ -134,8 +133,11 @@ func (e *Engine) checkDeadLetters(h *hosted) {
 
 // lastingWarning describes a query's failed expression or its dead letters, or returns "". h may be nil.
 func (e *Engine) lastingWarning(q *query, h *hosted) string {
-	failure := failureOf(q, h)
-	if failure != "" && !pgtext.IsMisreading(failure) {
+	return withMisreadings(e.lastingFault(q, h), q, h)
+}
+
+func (e *Engine) lastingFault(q *query, h *hosted) string {
+	if failure := failureOf(q, h); failure != "" {
 		return failure + "; " + e.failureRemedy(q)
 	}
 	if why := e.recreatedTable(q); why != "" {
@@ -148,9 +150,6 @@ func (e *Engine) lastingWarning(q *query, h *hosted) string {
 		if e.checkDeadLetters(h); h.deadLetters.Load() && !e.recent(h).Degraded.Any() { // that is reported by itself
 			return "it has skipped records: " + e.deadLetterRemedy(q, h)
 		}
-	}
-	if failure != "" {
-		return failure + "; " + q.misreadingRemedy()
 	}
 	return ""
 }
@@ -165,7 +164,6 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	state, why := stateOf(q, h, r)
 	p := problem{topic: q.Sink.Topic, query: q, detail: why}
 	failure := failureOf(q, h)
-	hasFailure := failure != "" && !pgtext.IsMisreading(failure) // a doubtful time must hide nothing graver
 	switch {
 	case e.lostTopic(q) != "":
 		p.what, p.detail, p.stopped = "has a topic that was deleted; create the view again", "", true
@@ -181,7 +179,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what = "is still reading the records that were there before it"
 	case state == Starting:
 		p.what = "is starting, or moving between nodes"
-	case e.recreatedTable(q) != "" && !hasFailure: // its tasks are degraded too, which names no remedy
+	case e.recreatedTable(q) != "" && failure == "": // its tasks are degraded too, which names no remedy
 		p.what, p.detail = keepsDeletedRows, e.recreatedTable(q)
 	case e.misreadStates(q) != "":
 		p.what, p.detail = "misreads the states of actors", e.misreadStates(q)
@@ -194,7 +192,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		}
 	case h.deadLetters.Load() && e.partitionsOf(q.App+"-dead-letter") > 0:
 		p.what, p.detail = "has skipped records", e.deadLetterRemedy(q, h)
-	case hasFailure:
+	case failure != "":
 		p.what, p.detail = "has written NULL for an expression that failed", failure+"; "+e.failureRemedy(q)
 		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure
 			p.what = "may have misread a record"
@@ -213,8 +211,9 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 		p.what, p.detail = "may be wrong at a boundary in time", expr.RoundedLiteral
 	case h != nil && h.plan != nil && h.plan.misreading != "":
 		p.what, p.detail = "has a constant that may be misread; correct it with CREATE OR REPLACE", h.plan.misreading
-	case failure != "":
-		p.what, p.detail = "may have misread a record", failure+"; "+q.misreadingRemedy()
+	}
+	if all := withMisreadings(p.detail, q, h); all != p.detail {
+		p.what, p.detail = cmp.Or(p.what, "may have misread a record"), all
 	}
 	return p
 }
