@@ -39,7 +39,7 @@ func (b *binder) addKey(old *source, key string) error {
 	if err := cmp.Or(s.Check(b.formats), b.viewsFollow(&source{Source: s, Label: old.Label})); err != nil {
 		return err
 	}
-	if err := b.enterDeclared(c, s, old, true); err != nil {
+	if err := b.enterDeclared(c, s, old, true, false); err != nil {
 		return err
 	}
 	next := b.draft.sources[fold(s.Name)]

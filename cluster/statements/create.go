@@ -76,8 +76,13 @@ func (b *binder) keyless(c *syntax.Create) *syntax.Create {
 
 // ownsTopic reports whether a declaration is PostgreSQL's: it creates its topic unasked, and keeps the rows until it is dropped.
 func (b *binder) ownsTopic(c *syntax.Create) bool {
+	return b.dialect == syntax.Postgres && namesNoTopic(c) && !b.existedBefore(c.Name.Text)
+}
+
+// namesNoTopic reports whether a declaration has columns and no KAFKA_TOPIC.
+func namesNoTopic(c *syntax.Create) bool {
 	_, named := written(c, "KAFKA_TOPIC")
-	return b.dialect == syntax.Postgres && !named && len(c.Columns) > 0 && !b.existedBefore(c.Name.Text)
+	return !named && len(c.Columns) > 0
 }
 
 // existedBefore reports whether a topic exists, unless an earlier attempt at this statement has created it and no source has it.
@@ -182,7 +187,8 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
 			s.Topic)
 	}
-	if err := b.enterDeclared(c, s, old, owns); err != nil {
+	made := !existedBefore && namesNoTopic(c) || old != nil && old.Topic == s.Topic && old.hasOwnTopic()
+	if err := b.enterDeclared(c, s, old, owns, made && !owns); err != nil {
 		return err
 	}
 	b.warnOfExistingRows(old, b.draft.sources[fold(s.Name)])
@@ -190,13 +196,13 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 }
 
 // enterDeclared adds a checked declaration to the draft.
-func (b *binder) enterDeclared(c *syntax.Create, s sql.Source, old *source, owns bool) error {
+func (b *binder) enterDeclared(c *syntax.Create, s sql.Source, old *source, owns, made bool) error {
 	given := cmp.Or(old, b.asCreated(&source{Source: s})).givenName()
 	constraints, err := b.declareConstraints(spelled(c, given.Name), s) // constraints are named after the table
 	if err != nil {
 		return err
 	}
-	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, Constraints: constraints, owner: b.owner})
+	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, MadeTopic: made, Constraints: constraints, owner: b.owner})
 	next.Dropped, next.DroppedKnown = droppedColumns(old, next), b.knowsDropped(old, next)
 	next.DroppedTypes = droppedTypes(old, next)
 	b.define(b.inheritAbsent(b.compared(next), old))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/sql"
 	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
@@ -40,7 +41,7 @@ func DeclarationOf(e *Engine, owner definition.Owner, topic string) (*Output, er
 	if err != nil {
 		return nil, err
 	}
-	output := &Output{Table: s.Table}
+	output := &Output{Table: s.Table, Covers: mutation.FieldCheck(s, e.formats)}
 	output.Reader, output.Err = sql.NewRecordReader(s, e.formats)
 	next := &declarations{of: c, outputs: map[declarationKey]*Output{key: output}}
 	maps.Copy(next.outputs, known.outputs)

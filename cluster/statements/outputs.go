@@ -2,9 +2,13 @@ package statements
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/sql"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // Output is a topic that queries write.
@@ -12,8 +16,8 @@ type Output struct {
 	Table  bool
 	Reader *sql.RecordReader
 	Err    error // why this node has no Reader
-	// Covers reports whether the columns hold all fields of a value that Reader has read. It is set only for the topic that a table or
-	// a stream has made for itself, which other producers may write too.
+	// Covers reports whether the columns hold all fields of a value that Reader has read. It is set only for declared columns, since
+	// other producers may write their topic too.
 	Covers func(value []byte) bool
 }
 
@@ -52,16 +56,42 @@ func (e *Engine) currentOutputs() *outputs {
 		for _, s := range c.sources {
 			if s.Derived && !s.plainView() || s.OwnsTopic && hasFineKey(s.Source) { // the fields of such keys do not identify rows
 				add(all.byTopic, s.Source, !s.Derived)
-			} else if s.OwnsTopic && !s.plainView() {
+			} else if s.hasOwnTopic() {
 				add(all.owned, s.Source, true)
 			}
 		}
 		for _, q := range c.live(anyQuery) {
 			if all.byTopic[q.Sink.Topic] == nil {
-				add(all.byTopic, q.Sink, false)
+				add(all.byTopic, q.Sink, true) // of INSERT INTO
 			}
 		}
 		e.outputs.Store(all)
 	}
 	return all
+}
+
+// hasOwnTopic reports whether a declaration has made its topic for itself. Release 0.3.0 has not stored that for the dialect ksql, and
+// there a topic outlasts DROP. So it also counts that the statement would have made the topic, unless its owner could use that to change
+// what the sinks of other users read.
+func (s *source) hasOwnTopic() bool {
+	switch {
+	case s.Derived || s.plainView():
+		return false
+	case s.OwnsTopic:
+		return true
+	case s.ValueFormat == sqlsource.DebeziumFormat: // its reader cannot tell a deletion from a row
+		return false
+	case s.MadeTopic:
+		return true
+	case !strings.EqualFold(s.Topic, s.Name) || !s.owner.Super && s.owner != (definition.Owner{}):
+		return false
+	}
+	all, _ := syntax.Parse(s.Statement) // one of another dialect may fail, and does not count
+	for _, statement := range all {
+		if c, ok := statement.(*syntax.Create); ok {
+			_, sized := written(c, "PARTITIONS")
+			return sized && namesNoTopic(c)
+		}
+	}
+	return false
 }

@@ -65,7 +65,11 @@ func (s lent) Open(_ context.Context, parts []connect.Partition) error {
 
 func (s lent) Write(_ context.Context, records []connect.Record) (err error) {
 	for _, r := range records {
-		_, err = fmt.Fprintf(&s.written, "%s %t;", data.AppendJSON(nil, r.Value), r.Value.Schema != nil)
+		more := ""
+		if leavesOut := s.services.Load().LeavesOut; leavesOut != nil && leavesOut(r.Topic, r.StoredValue) {
+			more = " (has more)"
+		}
+		_, err = fmt.Fprintf(&s.written, "%s %t%s;", data.AppendJSON(nil, r.Value), r.Value.Schema != nil, more)
 	}
 	return err
 }
@@ -191,7 +195,7 @@ func TestIcebergSinkReadsDeclarations(t *testing.T) {
 		w.create("lake", "class=iceberg-sink topics=in schema=sql")
 		says("no stream or table is declared")
 		execute("CREATE STREAM one (n BIGINT) WITH (KAFKA_TOPIC = 'in', VALUE_FORMAT = 'JSON')")
-		w.becomes(func() any { return strings.ToLower(l.written.String()) }, `{"n":1} true;`)
+		w.becomes(func() any { return strings.ToLower(l.written.String()) }, `{"n":1} true (has more);`)
 		execute("CREATE STREAM two (n VARCHAR) WITH (KAFKA_TOPIC = 'in', VALUE_FORMAT = 'JSON')")
 		w.produce("in", `{"n":2}`)
 		says("declare it differently (stream ")

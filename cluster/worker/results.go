@@ -42,7 +42,7 @@ func (w *Worker) rowsFor(s *setup, t connect.Task) func(topic string) runner.Row
 		read runner.RowReader
 	}
 	byTopic := map[string]known{}
-	if services, ok := t.Services.(*iceberg.Services); ok && !s.readsDeclarations() { // which asks for only the declared fields
+	if services, ok := t.Services.(*iceberg.Services); ok {
 		services.LeavesOut = func(topic string, value []byte) bool {
 			r := byTopic[topic].of
 			return r != nil && r.Covers != nil && !r.Covers(value)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/serde/registered"
@@ -89,4 +90,56 @@ func narrowed(declared, written row.Type) row.Type {
 		}
 	}
 	return declared
+}
+
+// HasColumns returns a test of whether each field of a value's schema has a column, at any depth. whole is a STRUCT of the columns of s
+// and of the key. It compares once per schema, and accepts a value that cannot be read. The test is safe for concurrent use.
+func (f withRegistry) HasColumns(s format.Spec, whole row.Type) func(value []byte) bool {
+	written := &registered.Reader[func([]byte) bool]{Registry: f.registry, Type: f.kind}
+	written.Prepare = func(text schema.Schema, find finder) (func([]byte) bool, error) {
+		l, err := f.parse(text, find)
+		if err != nil {
+			return nil, err
+		}
+		var answers sync.Map // by *node
+		return func(payload []byte) bool {
+			n, t := l.root(), whole
+			if file, ok := l.(*protobufLayout); ok {
+				n, _ = file.named(payload)
+			}
+			answer, known := answers.Load(n)
+			if !known {
+				if n != nil && standsAlone(n, s) {
+					t = s.Columns[0].Type
+				}
+				answer = n == nil || new(budget).hasColumns(n, t)
+				answers.Store(n, answer)
+			}
+			return answer.(bool)
+		}, nil
+	}
+	return func(value []byte) bool {
+		hasColumns, payload, err := written.Open(value)
+		return err != nil || hasColumns(payload)
+	}
+}
+
+// hasColumns follows t, as a reader does, so it terminates for a recursive schema too.
+func (b *budget) hasColumns(n *node, t row.Type) bool {
+	switch {
+	case b.spend() != nil:
+		return false
+	case n.branches != nil:
+		return !slices.ContainsFunc(n.branches, func(branch *node) bool { return !b.hasColumns(branch, t) })
+	case n.t.Kind != t.Kind || !t.Nested(): // it is read whole, or rejected
+		return true
+	case t.Kind != row.Struct:
+		return b.hasColumns(n.element, *t.Element)
+	}
+	for i, at := range columnsOf(n.fields, t.Fields) {
+		if at < 0 || !b.hasColumns(n.fields[i].node, t.Fields[at].Type) {
+			return false
+		}
+	}
+	return true
 }

@@ -14,27 +14,35 @@ import (
 // FieldCheck returns a test of whether the columns of a source hold all fields of a value that they can read, or nil if its format has
 // no others. The test is safe for concurrent use.
 func FieldCheck(s source.Source, formats format.Formats) (covers func(value []byte) bool) {
-	spec := s.ValueSpec()
-	if f, can := formats[s.ValueFormat].(coveringFormat); can {
-		test := f.Covers(spec, nil)
-		return func(value []byte) bool {
-			covered, err := test(value)
-			return covered || err != nil // the reader has reported that
-		}
-	} else if s.ValueFormat != source.JSONFormat {
-		return nil
-	}
-	whole := row.Type{Kind: row.Struct}
+	spec, whole := s.ValueSpec(), row.Type{Kind: row.Struct}
 	for _, c := range s.Columns { // a value may repeat its key
 		whole.Fields = append(whole.Fields, c.Column)
+	}
+	skipped := 0
+	switch f, hasSchemas := formats[s.ValueFormat].(fieldNamingFormat); {
+	case s.ValueFormat == "JSON_SR": // its schema may allow fields that it does not name
+		skipped = schemaIDBytes
+	case hasSchemas:
+		return f.HasColumns(spec, whole)
+	case s.ValueFormat != source.JSONFormat:
+		return nil
 	}
 	if spec.Lone() {
 		whole = spec.Columns[0].Type
 	}
 	return func(value []byte) bool {
+		value = value[min(skipped, len(value)):]
 		p := jsonscan.New(unsafe.String(unsafe.SliceData(value), len(value))) // nothing refers to it after the call
 		return holdsNext(&whole, &p)
 	}
+}
+
+// schemaIDBytes is the length of the zero and the ID before the payload of a registered schema.
+const schemaIDBytes = 5
+
+// fieldNamingFormat has schemas that name all fields of a value.
+type fieldNamingFormat interface {
+	HasColumns(s format.Spec, whole row.Type) func(value []byte) bool
 }
 
 // holdsNext consumes a JSON value, unless it has a member that is not null and that a type has no field for.
