@@ -59,7 +59,7 @@ func (w *Worker) runAttempt(ctx context.Context, l connector.Attempt) connector.
 // prepare parses a connector's settings with the current secrets. This node must have the plugin.
 func (p *aclCheck) prepare(d *defined) *setup {
 	plugin, _ := p.w.plugin(d.Plugin)
-	p.setup = p.w.prepare(plugin, d.Config, p.w.formatsOver(p.registry()))
+	p.setup = p.w.prepare(plugin, d.Config, p.w.formatsOver(registryFor(plugin.Name, p.registry())))
 	p.setup.owner = p.owner
 	return p.setup
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
 // readsDeclarations reports whether a sink reads all its topics with the types that SQL has for them.
@@ -20,6 +21,19 @@ func (s *setup) readsDeclarations() bool {
 // released without that.
 func (s *setup) readsOwnTopics() bool {
 	return s.plugin.Name == iceberg.SinkName && !strings.EqualFold(strings.TrimSpace(s.config["schema"]), "infer")
+}
+
+// typingRegistry asks the converters of package schemaconvert to pass on the types of a recursive schema.
+type typingRegistry struct{ registered.Registry }
+
+func (typingRegistry) CutRecursion() {}
+
+// registryFor changes only what iceberg-sink reads, whose columns need types. Other sinks have been released without that.
+func registryFor(plugin string, r registered.Registry) registered.Registry {
+	if plugin == iceberg.SinkName {
+		return typingRegistry{r}
+	}
+	return r
 }
 
 func (w *Worker) ownTopic(topic string) *statements.Output {
@@ -45,7 +59,8 @@ func (w *Worker) declaration(owner definition.Owner, topic string) (*statements.
 		r, err = statements.DeclarationOf(w.ports.SQL(), owner, topic)
 	}
 	if err != nil {
-		return nil, undeclaredError{fmt.Errorf("topic %s cannot be read with schema=sql: %w", topic, err)}
+		return nil, undeclaredError{fmt.Errorf("topic %s cannot be read with schema=sql, which applies to every topic of the sink: %w",
+			topic, err)}
 	}
 	return r, nil
 }

@@ -68,7 +68,8 @@ func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, co
 	t := &trial{requester: a, aclCheck: w.newACLCheck(a.owner, nil), given: given}
 	named := maps.Clone(given)
 	named[keyName] = cmp.Or(name, "trial")
-	t.setup = w.prepare(p, named, w.formatsOver(checkedRegistry{previewRegistry{w.ports.Registry(a.owner)}, t.aclCheck}))
+	registry := checkedRegistry{previewRegistry{w.ports.Registry(a.owner)}, t.aclCheck}
+	t.setup = w.prepare(p, named, w.formatsOver(registryFor(p.Name, registry)))
 	t.setup.owner = a.owner
 	w.limit(t.setup)
 	t.setup.problems = append(problems, t.setup.problems...)

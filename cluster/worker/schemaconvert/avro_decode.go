@@ -14,7 +14,7 @@ import (
 
 var errLeftOver = errors.New("bytes are left behind after its last field")
 
-func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value, error) {
+func newAvroDecoder(top *avroNode, finite bool, c cuts) func(payload []byte) (data.Value, error) {
 	// A writer also parses schemas, and never decodes with them.
 	compile := sync.OnceValues(func() (*avroWire, error) {
 		if !finite {
@@ -25,7 +25,7 @@ func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value
 	return func(payload []byte) (data.Value, error) {
 		if top.base == "bytes" { // Confluent's serializers write top-level bytes without their length
 			tree, err := typed.FromBytes(top.schema, payload)
-			return decodedValue(top.schema, finite, tree, err)
+			return c.decodedValue(top.schema, finite, tree, err)
 		}
 		wire, err := compile()
 		if err != nil {
@@ -37,7 +37,7 @@ func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value
 		}
 		v, rest, err := wire.decode(payload, d.budget)
 		if err != nil {
-			return decodedValue(nil, false, nil, err)
+			return c.decodedValue(nil, false, nil, err)
 		}
 		n := top
 		if n.places != nil { // a topic with several event types has a union of their records
@@ -49,7 +49,7 @@ func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value
 		if len(rest) > 0 {
 			err = cmp.Or(err, errLeftOver)
 		}
-		return decodedValue(n.schema, finite, tree, err)
+		return c.decodedValue(n.schema, finite, tree, err)
 	}
 }
 

@@ -47,7 +47,7 @@ type avroNode struct {
 // avroNames has the named types of a schema and of its references.
 type avroNames map[string]*avroNode
 
-func parseAvro(s schema.Schema, find finder) (layout, error) {
+func parseAvro(s schema.Schema, find finder, c cuts) (layout, error) {
 	texts, err := schema.Texts(avro.Language{}, s, find)
 	if err != nil {
 		return layout{}, err
@@ -62,7 +62,7 @@ func parseAvro(s schema.Schema, find finder) (layout, error) {
 		top = named.node(tree, "")
 	}
 	finite := isFinite(top.describe())
-	l := layout{decode: newAvroDecoder(top, finite)}
+	l := layout{decode: newAvroDecoder(top, finite, c)}
 	if finite {
 		l.root = top.schema
 	}

@@ -7,7 +7,8 @@
 // Invariants:
 //   - A schema is registered before its first record. Later records need no call to the registry.
 //   - What a language cannot express is stored in connect.* properties, so a schema is read back as it was written.
-//   - A schema that is passed on is finite. Values of a recursive schema are passed on without a schema.
+//   - A schema that is passed on is finite. Values of a recursive schema are passed on without a schema, or on request
+//     with one in which the recursive parts are JSON.
 //   - The cost of decoding a record is bounded by its size, whatever lengths and counts it declares.
 //
 // SQL's formats in cluster/statements/schemaformat read the same schemas into nodes of their own. This package needs

@@ -28,7 +28,7 @@ type language struct {
 
 	derive     func(s *data.Schema) (string, error)
 	newEncoder func(s *data.Schema, derived string) (encoder, error)
-	parse      func(s schema.Schema, find finder) (layout, error)
+	parse      func(s schema.Schema, find finder, c cuts) (layout, error)
 }
 
 // encoder appends the payload of a tree: the bytes that follow the schema ID.
@@ -56,6 +56,7 @@ var languages = []language{
 }
 
 // All returns the formats avro, protobuf and json-schema, and an auto that reads them. r is not called before the first record.
+// If r has a method CutRecursion(), values of Avro and Protobuf keep a recursive schema, whose recursive parts become JSON.
 func All(r registered.Registry) []connect.Format {
 	var all []connect.Format
 	for _, l := range languages {
@@ -83,7 +84,7 @@ func Auto(r registered.Registry) connect.Format {
 func Decoder(s schema.Schema, find func(schema.Reference) (schema.Schema, error)) (func(payload []byte) (data.Value, error), error) {
 	for _, l := range languages {
 		if l.kind == cmp.Or(s.Type, schema.Avro) {
-			parsed, err := l.parse(s, find)
+			parsed, err := l.parse(s, find, nil)
 			return parsed.decode, err
 		}
 	}
@@ -126,7 +127,7 @@ func newReader(registry registered.Registry, kind schema.Type, isKey bool) *read
 		err = fmt.Errorf("no converter reads a schema of the type %s", s.Type)
 		for _, known := range languages {
 			if known.kind == s.Type && (kind == "" || kind == s.Type) {
-				l, err = known.parse(s, find)
+				l, err = known.parse(s, find, cutsFor(registry))
 			} else if known.kind == s.Type {
 				err = fmt.Errorf("its schema is %s, not %s: set %s=%s", s.Type, kind, convert.Setting(isKey), known.name)
 			}
@@ -215,13 +216,15 @@ func withoutSchema(v data.Value) any {
 	return v.Tree
 }
 
-// decodedValue returns a freshly decoded value, with its schema if that is finite.
-func decodedValue(s *data.Schema, finite bool, tree any, err error) (data.Value, error) {
+// decodedValue returns a freshly decoded value, with its schema if that is finite or can be cut.
+func (c cuts) decodedValue(s *data.Schema, finite bool, tree any, err error) (data.Value, error) {
 	switch v := (data.Value{Schema: s, Tree: tree}); {
 	case err != nil:
 		return data.Value{}, fmt.Errorf("it was not written with the schema that it names: %w", err)
 	case finite:
 		return v, nil
+	case c != nil:
+		return c.value(v), nil
 	default:
 		return data.Value{Tree: withoutSchema(v)}, nil
 	}

@@ -120,7 +120,7 @@ func fromJSONDefault(s *data.Schema, tree any) any {
 	return nil
 }
 
-func parseJSON(s schema.Schema, find finder) (layout, error) {
+func parseJSON(s schema.Schema, find finder, c cuts) (layout, error) {
 	texts, err := schema.Texts(jsonschema.Language{}, s, find)
 	if err != nil {
 		return layout{}, err
@@ -135,7 +135,7 @@ func parseJSON(s schema.Schema, find finder) (layout, error) {
 	return layout{root, func(payload []byte) (data.Value, error) {
 		tree, err := data.ParseJSON(payload)
 		if err != nil || root == nil {
-			return decodedValue(nil, true, tree, err)
+			return c.decodedValue(nil, true, tree, err)
 		}
 		if tree, err = jsonPayload.Read(root, tree, new(typed.BudgetOf(len(payload)))); err == nil {
 			return data.Value{Schema: root, Tree: tree}, nil

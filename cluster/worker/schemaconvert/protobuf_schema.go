@@ -22,10 +22,11 @@ type protobufFile struct {
 	file       protoreflect.FileDescriptor
 	tops       map[protoreflect.FullName]protobufTop
 	spareSlots *int // see maxSlots
+	cuts       cuts
 }
 
 func newProtobufFile(file protoreflect.FileDescriptor, slots int) protobufFile {
-	return protobufFile{file, map[protoreflect.FullName]protobufTop{}, &slots}
+	return protobufFile{file, map[protoreflect.FullName]protobufTop{}, &slots, nil}
 }
 
 // protobufTop is a message that is a whole record.
@@ -35,12 +36,13 @@ type protobufTop struct {
 	compiled    *compiledMessage // may be nil
 }
 
-func parseProtobuf(s schema.Schema, find finder) (layout, error) {
+func parseProtobuf(s schema.Schema, find finder, c cuts) (layout, error) {
 	parsed, err := schema.Parse(protobuf.Language{}, s, find)
 	if err != nil {
 		return layout{}, err
 	}
 	f := newProtobufFile(parsed.(*protobuf.Schema).File, maxSlots)
+	f.cuts = c
 	l := layout{decode: f.decode}
 	if messages := f.file.Messages(); messages.Len() > 0 && f.top(messages.Get(0)).own {
 		l.root = f.top(messages.Get(0)).schema
@@ -51,7 +53,7 @@ func parseProtobuf(s schema.Schema, find finder) (layout, error) {
 func (f protobufFile) decode(payload []byte) (data.Value, error) {
 	d, payload := f.named(payload)
 	if d == nil {
-		return decodedValue(nil, false, nil, errNoMessage)
+		return f.cuts.decodedValue(nil, false, nil, errNoMessage)
 	}
 	top := f.top(d)
 	var m proto.Message = top.compiled
@@ -62,11 +64,11 @@ func (f protobufFile) decode(payload []byte) (data.Value, error) {
 	}
 	options := proto.UnmarshalOptions{Merge: true, AllowPartial: true, DiscardUnknown: true, RecursionLimit: data.MaxDepth}
 	if protobuf.Unmarshal(payload, m, options) != nil {
-		return decodedValue(nil, false, nil, errDamaged)
+		return f.cuts.decodedValue(nil, false, nil, errDamaged)
 	}
 	r := protobufReader{own: top.own, budget: typed.BudgetOf(len(payload))}
 	tree, err := r.message(top.schema, m.ProtoReflect(), 0)
-	return decodedValue(top.schema, top.finite, tree, err)
+	return f.cuts.decodedValue(top.schema, top.finite, tree, err)
 }
 
 // named reads the message indexes: their count, then the indexes. A single 0 is the first message.

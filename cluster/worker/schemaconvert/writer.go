@@ -177,7 +177,7 @@ func (w *writer) newest(ctx context.Context, subject string) (schema.ID, *data.S
 	if err != nil || v.Type != w.kind || len(v.References) > 0 {
 		return v.ID, nil, err
 	}
-	if l, err := w.parse(v.Schema, nil); err == nil && l.root != nil && isWritable(l.root) {
+	if l, err := w.parse(v.Schema, nil, nil); err == nil && l.root != nil && isWritable(l.root) {
 		return v.ID, withOptional(l.root, false), nil
 	}
 	return v.ID, nil, nil
