@@ -25,7 +25,7 @@ func (t *target) warnOfEmpty(e *edit, column string) {
 	if t.Ledger.Warnings[subjectEmpty] != "" {
 		return
 	}
-	remedy := "declare the topic's fields in SQL, set schema=sql, and " + rebuildWords
+	remedy := "declare all fields of the topic in SQL, set " + sqlSetting + ", and " + rebuildWords
 	if e.Op != "" && t.Ledger.Upsert {
 		remedy = "once those fields have had values, set truncate.enabled=true, and run `millstream connect snapshot` with --truncate"
 	} else if e.Op != "" { // SQL declares no envelope

@@ -30,6 +30,9 @@ type encoding struct {
 	untyped map[string]bool  // those for which learnTypes has
 	hasHuge bool             // a buffered row may have many values
 
+	typesHeader string            // the last change.HeaderTypes
+	types       map[string]string // what it says
+
 	rewrites, keyChanges allowance
 
 	identity        identity // of the last record
@@ -66,6 +69,9 @@ const (
 	maxAskedNames   = 10_000
 )
 
+// sqlSetting is for remedies.
+const sqlSetting = "schema=sql (every topic of the sink then needs a declaration in SQL)"
+
 // hint has the types that a captured table has in its database, for records in plain JSON.
 type hint struct {
 	fetched       bool
@@ -79,6 +85,7 @@ func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
 
 // encode appends the encoding of a row, after it has created the table or evolved its columns for that.
 func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []byte) ([]byte, error) {
+	row.Types, row.Envelope = t.typesOf(e), e.Op != "" && !t.Ledger.Upsert
 	for {
 		encoded, err := t.encodeAlone(ctx, e, row, dst)
 		if err != nil || len(t.encoder.Losses) == 0 {
@@ -88,6 +95,19 @@ func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []by
 			return encoded, err
 		}
 	}
+}
+
+// typesOf returns what a record's change.HeaderTypes says, or nil.
+func (t *target) typesOf(e *edit) map[string]string {
+	i := slices.IndexFunc(e.Headers, change.IsTypesHeader)
+	if i < 0 {
+		return nil
+	}
+	if text := e.Headers[i].Value; string(text) != t.typesHeader {
+		t.typesHeader, t.types = string(text), nil
+		_ = json.Unmarshal(text, &t.types) // without them, those fields are text
+	}
+	return t.types
 }
 
 // encodeAlone is encode without a look at later records.
@@ -168,7 +188,7 @@ func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch b
 			h.asked = map[string]bool{}
 		}
 	}
-	if row.Schema = h.row; e.Op != "" && !t.Ledger.Upsert {
+	if row.Schema = h.row; row.Envelope {
 		row.Schema = h.envelope
 	}
 	return nil
@@ -183,7 +203,7 @@ func (t *target) mayBeOutdated(schema *data.Schema, e *edit, row *columns.Row) (
 	}
 	members, nameOf := row.Members, columns.NameOf
 	fields, _ := t.Fields()
-	if isEnvelope := e.Op != "" && !t.Ledger.Upsert; isEnvelope {
+	if row.Envelope {
 		after, _ := fieldNamed(fields, "after")
 		members, _ = e.After.Tree.(data.Object)
 		fields, nameOf = after.Type.Fields, strings.Clone
@@ -199,15 +219,12 @@ func (t *target) mayBeOutdated(schema *data.Schema, e *edit, row *columns.Row) (
 // evolve gives the table the columns that a row needs.
 func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 	c := t.sink.task.Config
-	if i := slices.IndexFunc(e.Headers, change.IsTypesHeader); i >= 0 {
-		_ = json.Unmarshal(e.Headers[i].Value, &row.Types) // without them, those fields are text
-	}
 	was, lastID := t.Fields()
-	options := columns.Options{Rename: c[keyTypeChange] == "rename", NumericAsString: c[keyNumeric] == "string"}
+	options := columns.Options{Rename: c[keyTypeChange] == "rename", NumericAsString: c[keyNumeric] == "string", IsUnused: t.isUnused}
 	is, err := columns.Evolve(was, lastID, row, options)
 	if _, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
 		return waiting("%v, which Iceberg cannot change it to. Set type.change=rename to keep its values under another name, and to continue "+
-			"in a new column", err)
+			"in a new column%s", err, t.stateWhileWaiting(e))
 	} else if err != nil {
 		return connect.Unfit(err)
 	}
@@ -229,6 +246,42 @@ func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 	t.encoder, t.schemas = nil, nil
 	t.version++
 	return err
+}
+
+// isUnused reports whether a column can be dropped, because the table is empty, and neither its key nor its partitions need the column.
+func (t *target) isUnused(column iceberg.Field) bool {
+	isIn := func(id int) bool {
+		_, _, found := iceberg.Schema{Fields: []iceberg.Field{column}}.Path(id)
+		return found
+	}
+	return t.isEmptied() && !slices.ContainsFunc(slices.Concat(t.fixedIDs(), t.Metadata().Schema().Identifiers), isIn)
+}
+
+// isEmptied reports whether the sink has written the table, and it has no rows now.
+func (t *target) isEmptied() bool { return t.Ledger.Snapshot != 0 && t.HasNoRows() }
+
+// fixedIDs returns the fields of the key and of the partitions.
+func (t *target) fixedIDs() (ids []int) {
+	if !t.Ledger.Key.Repeats {
+		ids = slices.Clone(t.Ledger.Key.Columns)
+	}
+	for _, spec := range t.Metadata().Specs {
+		for _, f := range spec.Fields {
+			ids = append(ids, f.SourceID)
+		}
+	}
+	return ids
+}
+
+// stateWhileWaiting returns a further sentence if readers may miss rows that the table has had.
+func (t *target) stateWhileWaiting(e *edit) string {
+	switch {
+	case t.isEmptied():
+		return ". Until then the table is empty"
+	case e.sequence.Snapshot && t.Ledger.Upsert && t.sink.task.Config.Bool(keyTruncate):
+		return ". If the present snapshot began with a truncation, the table lacks rows until then"
+	}
+	return ""
 }
 
 func (t *target) create(ctx context.Context, e *edit, fields []iceberg.Field) error {
@@ -274,16 +327,7 @@ func (t *target) alter(ctx context.Context, is columns.Evolved) error {
 
 // retype rewrites the table, because a field of plain JSON that had only integers has got a fraction.
 func (t *target) retype(ctx context.Context, was []iceberg.Field, is columns.Evolved) error {
-	var fixed []int
-	if !t.Ledger.Key.Repeats {
-		fixed = slices.Clone(t.Ledger.Key.Columns)
-	}
-	for _, spec := range t.Metadata().Specs {
-		for _, f := range spec.Fields {
-			fixed = append(fixed, f.SourceID)
-		}
-	}
-	for _, id := range fixed {
+	for _, id := range t.fixedIDs() {
 		_, before, had := iceberg.Schema{Fields: was}.Path(id)
 		if _, after, _ := (iceberg.Schema{Fields: is.Fields}).Path(id); had && !reflect.DeepEqual(before, after) {
 			return unfit("the field %.100q of its key or its partitions has a fraction, and had only integers so far", before.Name)
@@ -301,8 +345,8 @@ func (t *target) retype(ctx context.Context, was []iceberg.Field, is columns.Evo
 	case t.inexact[changed]:
 		return connect.Unfit(columns.ErrInexact)
 	case !t.rewrites.spend(t.sink.task.Now(), size, hourlyRewrites*max(size, smallTableBytes)):
-		return unfit("a field that had only integers has a fraction, and the table was rewritten for that too often in this hour: send the " +
-			"record again later, or declare the types with a schema or schema=sql")
+		return unfit("a field that had only integers has a fraction, and the table was rewritten for that too often in this hour: send the "+
+			"record again later, or declare the types with a schema or %s", sqlSetting)
 	}
 	t.sink.task.Logger.Info("table is rewritten, because a column of integers has got a fraction", "identity", t.Name.String())
 	err := t.Retype(ctx, is.Fields, is.LastID, func(row *cell.Value) error { return columns.Retype(row, was, is.Fields) })

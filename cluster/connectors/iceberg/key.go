@@ -114,6 +114,9 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 		return nil
 	case e.Key.Tree != nil && !keyHasFields && len(t.idColumns) == 1 && t.Ledger.KeyShape != shapeNoID:
 		former = data.Value{Tree: data.Object{{Name: t.idColumns[0], Value: e.Key.Tree}}}
+	case e.Op == "" && !e.captured:
+		return unfit("the tombstone names no row, because its key does not have the values of %s: put them into the keys, or build the "+
+			"table again with mode=upsert in place of that setting, so that keys identify its rows", keyIDColumns)
 	default:
 		return unfit("the deletion has no value for a column of %s: build the table again without that setting, or capture "+
 			"the table with REPLICA IDENTITY FULL", keyIDColumns)

@@ -59,8 +59,8 @@ func partitionFields(setting string, upsert bool, fields []iceberg.Field) (all [
 				term.column, keyPartitionBy)
 		}
 		if _, err := cell.NewTransform(term.transform, source.Type); err != nil {
-			return nil, fmt.Errorf("the column %.100q: %w: correct %s, or give the column its type with schema=sql or a transform",
-				term.column, err, keyPartitionBy)
+			return nil, fmt.Errorf("the column %.100q: %w: correct %s, or give the column its type with a transform or %s",
+				term.column, err, keyPartitionBy, sqlSetting)
 		}
 		name := term.column
 		if function, _, _ := strings.Cut(term.transform, "["); function != "identity" {

@@ -392,5 +392,5 @@ func TestTextKeys(t *testing.T) {
 	w = newWorld(t)
 	a = w.start(keyIDColumns, "id")
 	a.deliver(w.record(0, `"user-2"`, `{"id":"2"}`))
-	expectError(t, a.write(w.record(0, `"user-2"`, "")), connect.ErrUnfit, "the deletion has no value")
+	expectError(t, a.write(w.record(0, `"user-2"`, "")), connect.ErrUnfit, "the tombstone names no row")
 }

@@ -308,10 +308,14 @@ func (t *target) warnings() (all []string) {
 		}
 		return all
 	}
+	end := "built again"
+	if t.Ledger.Upsert {
+		end = "truncated or built again"
+	}
 	for subject, text := range t.Ledger.Warnings {
 		if id, isShown := t.warningID(t.Metadata().UUID + subject); isShown {
-			text = fmt.Sprintf("table %q %s. The warning ends when the table is truncated or built again; to accept it, add %s to %s",
-				t.Name, text, id, keyDismissed)
+			text = fmt.Sprintf("table %q %s. The warning ends when the table is %s; to accept it, add %s to %s",
+				t.Name, text, end, id, keyDismissed)
 			if strings.Contains(text, rebuildWords) {
 				text += ". " + t.rebuildAdvice()
 			}

@@ -20,12 +20,22 @@ type Row struct {
 	Schema *data.Schema
 	Plain  bool // its trees have the types of JSON
 	Change bool // it is a captured row, which may have placeholders for unchanged values
+	// Envelope means that the captured rows, which Types describes, are among its members.
+	Envelope bool
 
 	Notes map[string]change.Note
-	Types map[string]string // of change.HeaderTypes; only Evolve needs them
+	Types map[string]string // of change.HeaderTypes
 
 	Key    []byte          // for the column Key, or nil
 	Record *connect.Record // for the other added columns; nil if the row only identifies another one
+}
+
+// typeOf returns what Types says about a member.
+func (r *Row) typeOf(name string) string {
+	if r.Envelope {
+		return ""
+	}
+	return r.Types[name]
 }
 
 // Loss is a value that its column does not hold exactly.
@@ -43,6 +53,7 @@ const (
 	lostDigits  = "rounded a number to 18 decimal places"
 	lostNanos   = "cut a time to microseconds"
 	lostRange   = "written null in place of a time after the year 290000"
+	lostBytes   = "written text that may be base64, because the database has bytes there now: build it again"
 	lostShape   = "flattened an array that has several dimensions or does not start at 1"
 )
 
@@ -50,14 +61,16 @@ const (
 type Encoder struct {
 	// These describe the last row.
 	Losses  []Loss
-	Untyped []string // its members without a column, which have no value for one
+	Untyped []string // its members without a column, which have no value for one; also those of a hinted struct
 	Unsent  bool     // it has a cell.Value that is Unsent
 	Values  int      // how many it has in a file, where a null struct is a null in each of its columns
 
-	root   node
-	plain  bool
-	column int
-	text   []byte
+	root     node
+	plain    bool
+	column   int
+	types    map[string]string // Row.Types
+	isBase64 bool              // they say that the strings of the present member are bytes
+	text     []byte
 }
 
 // node is a field with the state to encode it.
@@ -72,6 +85,9 @@ type node struct {
 	byName  map[string]int
 	members []int // for each field, the index of its member in the present object, or -1
 }
+
+// typeBytes is a value of change.HeaderTypes.
+const typeBytes = "bytes"
 
 // maxValues bounds Encoder.Values. A short array of empty objects would otherwise take the memory of all fields that its column has.
 const maxValues = 1 << 20
@@ -115,6 +131,7 @@ func (e *Encoder) Append(dst []byte, r *Row) ([]byte, error) {
 
 func (e *Encoder) appendColumns(dst []byte, r *Row) (_ []byte, err error) {
 	e.Losses, e.Untyped, e.Unsent, e.Values, e.plain = e.Losses[:0], e.Untyped[:0], false, 0, r.Plain
+	e.types = r.Types
 	if err := e.match(&e.root, r.Members, r.Schema); err != nil {
 		return dst, err
 	}
@@ -130,6 +147,7 @@ func (e *Encoder) appendColumns(dst []byte, r *Row) (_ []byte, err error) {
 			dst, err = appendNull(dst, n)
 		default:
 			m := &r.Members[at]
+			e.isBase64 = r.Plain && r.typeOf(m.Name) == typeBytes
 			dst, err = e.appendColumn(dst, n, data.Value{Schema: memberSchema(r.Schema, at, m.Name), Tree: m.Value}, r, m.Name)
 		}
 		if err != nil {
@@ -172,14 +190,19 @@ func (e *Encoder) match(n *node, o data.Object, s *data.Schema) error {
 			return typed.In(name, errors.New("two fields lead to this column: rename one with the transform ReplaceField"))
 		case found:
 			n.members[at] = i
-		case revealsType(o[i].Value), n == &e.root && e.plain && memberSchema(s, i, o[i].Name) != nil:
+		case revealsType(o[i].Value), e.plain && memberSchema(s, i, o[i].Name) != nil:
 			return typed.In(o[i].Name, errNoColumn)
 		case n == &e.root:
 			if e.Untyped = append(e.Untyped, o[i].Name); o[i].Value != nil && len(e.Losses) == 0 { // a record may have many names
 				e.Losses = append(e.Losses, Loss{name, LostEmpty})
 			}
-		case o[i].Value != nil:
-			e.lose(LostEmpty)
+		default:
+			if e.plain && s != nil {
+				e.Untyped = append(e.Untyped, o[i].Name)
+			}
+			if o[i].Value != nil {
+				e.lose(LostEmpty)
+			}
 		}
 	}
 	return nil
@@ -309,7 +332,10 @@ func (e *Encoder) appendMembers(dst []byte, n *node, s *data.Schema, o data.Obje
 		var v data.Value
 		if at >= 0 {
 			v = data.Value{Schema: memberSchema(s, at, o[at].Name), Tree: o[at].Value}
+		} else if isEmptyStruct(s) && n.parts[i].field.Name == fieldEmpty {
+			v.Tree = true
 		}
+		e.isBase64 = at >= 0 && e.plain && s != nil && e.types[o[at].Name] == typeBytes // a hinted struct is the row of an envelope
 		if dst, err = e.appendValue(dst, &n.parts[i], v); err != nil {
 			return dst, typed.In(n.parts[i].field.Name, err)
 		}

@@ -27,6 +27,8 @@ import (
 type Options struct {
 	Rename          bool // a column whose declared type conflicts is renamed, and a new column gets its name
 	NumericAsString bool // a new column for decimals without a scale has strings
+	// IsUnused reports whether a column has no values and no other use, so that Rename replaces it. It may be nil.
+	IsUnused func(iceberg.Field) bool
 }
 
 // Conflict is the error about a column that a schema or a hint gives an incompatible type. All later rows would fail too.
@@ -95,24 +97,18 @@ func Index(fields []iceberg.Field, name string) int {
 // column evolves the column of one member. It changes fields.
 func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Field, error) {
 	m := r.Members[i]
-	takes := func(f iceberg.Field) bool {
-		f.Name = NameOf(m.Name)
-		one := Row{Members: r.Members[i : i+1], Schema: r.Schema, Plain: true, Notes: r.Notes}
-		_, err := NewEncoder([]iceberg.Field{f}).appendColumns(nil, &one)
-		return err == nil
-	}
 	at, schema := Index(fields, NameOf(m.Name)), memberSchema(r.Schema, i, m.Name)
-	if r.Plain && at >= 0 && takes(fields[at]) {
+	if r.Plain && at >= 0 && takes(fields[at], r, i) {
 		return fields, nil
 	}
 	needed, isDeclared := e.declared(schema), true
 	e.plain = false
-	if r.Plain && (!isTyped(needed) || !takes(needed)) {
+	if r.Plain && (!isTyped(needed) || !takes(needed, r, i)) {
 		if at < 0 && isTyped(needed) && needed.Type.Kind == iceberg.Decimal { // a value that is too large says nothing about the others
 			return append(fields, named(needed, NameOf(m.Name))), nil
 		}
 		e.plain = true
-		needed, isDeclared = e.inferred(withType(m.Value, r.Types[m.Name])), schema != nil
+		needed, isDeclared = e.despiteHint(m, schema, r), schema != nil || r.typeOf(m.Name) == typeBytes
 		e.plain = schema == nil || schema.Type == data.TypeStruct // a hint may only lack a field that has been dropped since
 	}
 	if needed = named(needed, NameOf(m.Name)); at < 0 {
@@ -131,6 +127,8 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 			"type that way and build the table again", err)
 	case !e.Rename:
 		return nil, err
+	case e.IsUnused != nil && e.IsUnused(fields[at]):
+		fields[at] = needed
 	case isRenamed && fields[at].Type.Kind == iceberg.String:
 	default:
 		if isRenamed { // two schemas take turns, and would add a column each time. A string holds the values of both
@@ -142,6 +140,30 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 	return fields, nil
 }
 
+// takes reports whether a field holds a member of a plain row.
+func takes(f iceberg.Field, r *Row, i int) bool {
+	f.Name = NameOf(r.Members[i].Name)
+	one := Row{Members: r.Members[i : i+1], Schema: r.Schema, Plain: true, Notes: r.Notes, Types: r.Types, Envelope: r.Envelope}
+	_, err := NewEncoder([]iceberg.Field{f}).appendColumns(nil, &one)
+	return err == nil
+}
+
+// despiteHint returns the field for a member that has no hint, or does not fit it. In the row of an envelope, that concerns only some fields.
+func (e *evolution) despiteHint(m data.Member, hint *data.Schema, r *Row) iceberg.Field {
+	members, isObject := m.Value.(data.Object)
+	if !isObject || hint == nil || hint.Type != data.TypeStruct {
+		return e.inferred(withType(m.Value, r.typeOf(m.Name)))
+	}
+	row, fields := &Row{Members: members, Schema: hint, Types: r.Types}, make([]iceberg.Field, len(members))
+	for i, part := range members {
+		if fields[i] = e.declared(memberSchema(hint, i, part.Name)); !isTyped(fields[i]) || !takes(fields[i], row, i) {
+			fields[i] = e.inferred(withType(part.Value, row.typeOf(part.Name)))
+		}
+		fields[i].Name = part.Name
+	}
+	return structOf(fields)
+}
+
 func named(f iceberg.Field, name string) iceberg.Field {
 	f.Name = name
 	return f
@@ -149,7 +171,7 @@ func named(f iceberg.Field, name string) iceberg.Field {
 
 // withType returns a tree of the type that the header ms-types gives the strings of a field.
 func withType(tree any, name string) any {
-	example, known := map[string]any{"bytes": []byte{}, "float": 0.0}[name]
+	example, known := map[string]any{typeBytes: []byte{}, "float": 0.0}[name]
 	if _, isArray := tree.([]any); known && isArray {
 		return []any{example}
 	} else if known {

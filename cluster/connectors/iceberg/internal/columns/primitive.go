@@ -55,7 +55,7 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 		}
 	default:
 		b, ok := v.Tree.([]byte)
-		if text, isText := v.Tree.(string); isText && e.plain && (v.Schema == nil || v.Schema.Type == data.TypeBytes) {
+		if text, isText := v.Tree.(string); isText && e.plain && (e.isBase64 || v.Schema == nil || v.Schema.Type == data.TypeBytes) {
 			var err error
 			b, err = base64.StdEncoding.DecodeString(text)
 			ok = err == nil
@@ -71,11 +71,19 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error) {
 	text, isText := v.Tree.(string)
 	switch isJSON := n.isJSON && v.Schema == nil || v.Schema != nil && v.Schema.Name == data.NameJSON; {
+	case isText && (e.isBase64 || e.hasOtherMomentType(iceberg.String, v)):
+		return dst, misfit(n, v)
 	case isJSON && e.plain:
 		e.text = data.AppendJSON(e.text[:0], data.Value{Tree: v.Tree})
 	case isText && !utf8.ValidString(text):
 		return dst, errors.New("its text is not UTF-8")
 	case isText:
+		if e.plain && v.Schema != nil && v.Schema.Type == data.TypeBytes && !typed.IsDecimal(v.Schema) {
+			// The record is older than its hint, or a transform has taken the field out of Row.Types.
+			if _, err := base64.StdEncoding.DecodeString(text); err == nil && text != "" {
+				e.lose(lostBytes)
+			}
+		}
 		return cell.AppendBytes(dst, text), nil
 	case v.Schema == nil || e.plain && (&evolution{budget: 1}).declared(v.Schema).Type.Kind != iceberg.String:
 		return dst, misfit(n, v)
@@ -242,6 +250,9 @@ func (e *Encoder) appendMoment(dst []byte, n *node, v data.Value) ([]byte, error
 		e.lose(lostSpecial)
 		return appendNull(dst, n)
 	}
+	if e.hasOtherMomentType(n.field.Type.Kind, v) {
+		return dst, misfit(n, v)
+	}
 	isDate := n.field.Type.Kind == iceberg.Date
 	var at time.Time
 	var ok bool
@@ -262,6 +273,29 @@ func (e *Encoder) appendMoment(dst []byte, n *node, v data.Value) ([]byte, error
 		e.lose(lostNanos)
 	}
 	return cell.AppendInt(dst, at.UnixMicro()), nil
+}
+
+// hasOtherMomentType reports whether a column of plain JSON has become a date or another kind of timestamp in its database. The hint
+// alone does not show that, since the record may be older than it.
+func (e *Encoder) hasOtherMomentType(column iceberg.Kind, v data.Value) bool {
+	text, isText := v.Tree.(string)
+	if !e.plain || !isText || v.Schema == nil {
+		return false
+	}
+	hinted := logicalKinds[v.Schema.Name]
+	if hinted == 0 || hinted == iceberg.String || hinted == column {
+		return false
+	}
+	if _, ok := parseMoment(text, hinted == iceberg.Date); !ok {
+		return false
+	}
+	switch _, clock, hasClock := strings.Cut(strings.Replace(text, " ", "T", 1), "T"); {
+	case !hasClock:
+		return hinted == iceberg.Date
+	case strings.ContainsAny(clock, "Z+-"):
+		return hinted == iceberg.TimestampTZ
+	}
+	return hinted == iceberg.Timestamp
 }
 
 // parseMoment reads ISO 8601 with any year. A timestamp without a zone is in UTC.

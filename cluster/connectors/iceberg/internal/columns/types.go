@@ -41,6 +41,9 @@ func NameOf(field string) string {
 const (
 	// docJSON is the Doc of a column whose strings are JSON.
 	docJSON = "JSON"
+	// fieldEmpty is true in the struct for a record whose schema has no fields, since Parquet has no empty struct. Unlike a boolean
+	// column, that can gain fields.
+	fieldEmpty = "ms_empty"
 	// nameVariableDecimal is Debezium's, and SQL's, struct for a NUMERIC.
 	nameVariableDecimal = "io.debezium.data.VariableScaleDecimal"
 	// maxFields bounds the columns of a table with their parts, since an object's names may be data.
@@ -118,6 +121,8 @@ func (e *evolution) declared(s *data.Schema) iceberg.Field {
 		return listOf(e.declared(s.Element))
 	case s.Type == data.TypeMap:
 		return mapOf(e.declared(s.Key), e.declared(s.Element))
+	case isEmptyStruct(s):
+		return structOf([]iceberg.Field{named(primitive(iceberg.Boolean), fieldEmpty)})
 	case s.Type == data.TypeStruct:
 		fields := make([]iceberg.Field, len(s.Fields))
 		for i, f := range s.Fields {
@@ -127,6 +132,10 @@ func (e *evolution) declared(s *data.Schema) iceberg.Field {
 		return structOf(fields)
 	}
 	return primitive(plainKinds[s.Type])
+}
+
+func isEmptyStruct(s *data.Schema) bool {
+	return s != nil && s.Type == data.TypeStruct && len(s.Fields) == 0
 }
 
 func declaredDecimal(s *data.Schema) iceberg.Field {

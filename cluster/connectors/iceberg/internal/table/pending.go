@@ -92,6 +92,11 @@ func (t *Table) hasRoomFor(values string) bool {
 // IsEmpty reports whether the table has neither files nor buffered changes.
 func (t *Table) IsEmpty() bool { return len(t.files) == 0 && !t.dirty }
 
+// HasNoRows reports whether the table has no files or is truncated, and has got no row since.
+func (t *Table) HasNoRows() bool {
+	return (len(t.files) == 0 || t.truncated) && t.buffered == 0 && len(t.staged) == 0
+}
+
 func (b *rowBuffer) add(row []byte) (grown int64) {
 	last, size := len(b.chunks)-1, len(row)+binary.MaxVarintLen32
 	if last < 0 || cap(b.chunks[last])-len(b.chunks[last]) < size {

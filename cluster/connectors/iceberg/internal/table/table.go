@@ -128,7 +128,7 @@ func (t *Table) Metadata() *iceberg.Metadata {
 // Fields returns the columns for the next rows, and the highest field ID that the table has had.
 func (t *Table) Fields() (fields []iceberg.Field, lastID int) { return t.fields, t.lastID }
 
-// SetFields evolves the columns. Each earlier field keeps its position and its values.
+// SetFields evolves the columns. Each earlier field keeps its position and its values, unless the table HasNoRows.
 func (t *Table) SetFields(fields []iceberg.Field, lastID int) error {
 	t.fields, t.lastID = fields, lastID
 	return t.bind()
