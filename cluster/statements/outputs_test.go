@@ -20,7 +20,8 @@ func TestOwnTopics(t *testing.T) {
 			}
 		}
 		const create = "CREATE TABLE p (id INT PRIMARY KEY, d DECIMAL(20,2)) WITH (PARTITIONS = 1)"
-		for _, text := range []string{create, "DROP TABLE p; " + create, "CREATE OR REPLACE TABLE p (id INT PRIMARY KEY, d DECIMAL(20,2), b BYTES)"} {
+		const replace = "CREATE OR REPLACE TABLE p (id INT PRIMARY KEY, d DECIMAL(20,2), b BYTES)"
+		for _, text := range []string{create, "DROP TABLE p; " + create, replace} {
 			w.do(text)
 			check(statements.OwnTopicOf(w.m.SQL(), "p"))
 		}

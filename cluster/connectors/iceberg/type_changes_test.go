@@ -46,7 +46,8 @@ func TestCapturedTypeChanges(t *testing.T) {
 		schema      *data.Schema
 		value, kind string
 	}
-	text, raw, day := column{textSchema, `"hello"`, "string"}, column{bytesSchema, `"aGk="`, "binary"}, column{daySchema, `"2026-01-01"`, "date"}
+	text, raw := column{textSchema, `"hello"`, "string"}, column{bytesSchema, `"aGk="`, "binary"}
+	day := column{daySchema, `"2026-01-01"`, "date"}
 	local := column{schemaOf(data.TypeInt64, data.NameMicroTimestamp), `"2026-01-01T10:00:00"`, "timestamp"}
 	zoned := column{schemaOf(data.TypeString, data.NameZonedTimestamp), `"2026-01-01T10:00:00Z"`, "timestamptz"}
 	for _, pair := range [][2]column{{text, raw}, {raw, text}, {local, zoned}, {zoned, local}, {local, day}, {text, day}} {

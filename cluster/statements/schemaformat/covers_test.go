@@ -12,7 +12,8 @@ import (
 // Goal: only a field without a column counts as left out, however a record is encoded, and also if it repeats the key.
 func TestFieldsWithoutColumns(t *testing.T) {
 	const (
-		avro  = `{"type":"record","name":"R","fields":[{"name":"id","type":"int"},{"name":"s","type":["null",{"type":"record","name":"S","fields":[`
+		avro = `{"type":"record","name":"R","fields":[{"name":"id","type":"int"},` +
+			`{"name":"s","type":["null",{"type":"record","name":"S","fields":[`
 		proto = `syntax = "proto3"; message R { int32 id = 1; S s = 2; } message S { int32 a = 1; } message T { int32 other = 1; }`
 	)
 	for _, c := range []struct {

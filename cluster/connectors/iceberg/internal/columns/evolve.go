@@ -148,7 +148,7 @@ func takes(f iceberg.Field, r *Row, i int) bool {
 	return err == nil
 }
 
-// despiteHint returns the field for a member that has no hint, or does not fit it. In the row of an envelope, that concerns only some fields.
+// despiteHint returns the field for a member that has no hint, or does not fit it. An envelope's row keeps the hints that fit.
 func (e *evolution) despiteHint(m data.Member, hint *data.Schema, r *Row) iceberg.Field {
 	members, isObject := m.Value.(data.Object)
 	if !isObject || hint == nil || hint.Type != data.TypeStruct {
