@@ -134,9 +134,9 @@ func TestLateGroupWithMembers(t *testing.T) {
 	})
 }
 
-// Goal: the way back names a group that has moved without a copy, however fast, and keeps its offset there until the remedy is applied.
+// Goal: the way back names a group that has moved without a copy, however fast, with its offset there, until the remedy is applied.
 // Method: it appears there after the promotion, and commits here at once, also while the mirror is paused. The control has had a copy.
-func TestWayBackKeepsUncopiedOffsets(t *testing.T) {
+func TestWayBackWaitsForUncopiedOffsets(t *testing.T) {
 	for _, paused := range []bool{false, true} {
 		t.Run(fmt.Sprint("paused=", paused), func(t *testing.T) {
 			there, here := sqlSite(t), sqlSite(t)
@@ -156,17 +156,21 @@ func TestWayBackKeepsUncopiedOffsets(t *testing.T) {
 				here.ok(here.Connect().Pause(here.ctx, operator, "old"))
 			}
 			there.commit("late", orders, 1)
-			before := there.offsets("late")
 			if here.commit("late", orders, 3); paused {
 				here.ok(here.Connect().Resume(here.ctx, operator, "old"))
 			}
-			clustertest.Await(t, "it is named", func() bool { return strings.Contains(here.problems(), "they are: orders:0=1.") })
-			here.equal("its offset there", there.offsets("late"), before)
-
-			here.commit("late", orders, 1)
-			clustertest.Await(t, "the warning ends", func() bool { return !strings.Contains(here.problems(), "late") })
-			here.commit("late", orders, 3)
+			here.commit("new", orders, 1)
+			isNamed := func() bool { return strings.Contains(here.problems(), "--topic orders:0 --to-offset 1 ") }
+			clustertest.Await(t, "it is named", isNamed)
 			clustertest.Await(t, "it is copied back", agrees("late"))
+			clustertest.Await(t, "a new group is copied back", agrees("new"))
+			here.commit("new", orders, 3)
+			here.ok(here.Connect().Pause(here.ctx, operator, "old"))
+			clustertest.Await(t, "it is named in a pause", func() bool { return strings.Contains(here.problems(), "paused") && isNamed() })
+			here.ok(here.Connect().Resume(here.ctx, operator, "old"))
+
+			here.commit("late", orders, 0) // further back than it must
+			clustertest.Await(t, "the warning ends", func() bool { return here.problems() == "[]" })
 		})
 	}
 }

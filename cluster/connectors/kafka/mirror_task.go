@@ -51,7 +51,7 @@ func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
 	if !ok {
 		return nil, connect.Fatal(errors.New("a mirror has no preview; run `millstream mirror add --dry-run`"))
 	}
-	env := &site.Env{
+	return &site.Env{
 		Task: m.task, Target: provider.MirrorTarget(), Stored: stored.Positions,
 		Listed: chosen.listed, HasGroup: chosen.hasGroup,
 		HasTopic: func(name string) bool { return chosen.hasTopic(name) && !schemasync.Owns(m.task.Config, name) },
@@ -62,9 +62,7 @@ func (m *mirrorTask) env(stored connect.Resume) (*site.Env, error) {
 			}
 			return c.client, nil
 		},
-	}
-	env.NeverCopied = metasync.NeverCopied(env)
-	return env, nil
+	}, nil
 }
 
 func (m *mirrorTask) clientOptions() []kgo.Opt {

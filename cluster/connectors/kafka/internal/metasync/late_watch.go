@@ -12,8 +12,8 @@ package metasync
 //
 // A group may also have no mark, although it has offsets in the other cluster: a promotion cannot store one, and a group that appears
 // there afterwards is never copied. So each look reviews the groups that have offsets of a promoted topic here, and no recorded copy.
-// If the group has committed, only the other cluster can tell it from a new one, and so is asked. In a reversed topic the way back does
-// that instead, before it replaces the offsets there; see NeverCopied.
+// If the group has committed, only the other cluster can tell it from a new one, and so is asked. A way back waits for that before it
+// replaces the offsets there; see NeverCopied.
 //
 // The first review after the promotion must have a response. Without one, a group that has had no members is marked without copies:
 // nobody can tell. The task then repeats it for reviewRetries. A request cannot store that it has reviewed, so it doubts such commits
@@ -42,8 +42,8 @@ const reviewRetries = 5 * time.Minute
 // reviewInterval is how often a later review looks at a group that has committed, and is no suspect.
 const reviewInterval = time.Minute
 
-// The notes of a reviewKey: before the first review, after it, and when the topic has been reversed.
-const reviewDue, reviewDone, reviewReversed = "due", "done", "reversed"
+// The notes of a reviewKey, before and after the first review.
+const reviewDue, reviewDone = "due", "done"
 
 // reviewKey exists from a topic's promotion on, unless the mirror was added after that.
 func reviewKey(mark string) string { return prefixLate + mark }
@@ -119,10 +119,9 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 	})
 }
 
-// getsLaterReviews is false for a topic that is or was reversed. Its way back commits the groups of this cluster in the other one.
+// getsLaterReviews is false for a mirror that was added after the promotion, which does not know what was copied.
 func (w *lateWatch) getsLaterReviews(t mirror.Topic) bool {
-	note := w.memory.note(reviewKey(w.marks[t.Name]))
-	return w.env.Source != nil && t.Promotion != nil && !t.Promotion.Reverse && (note == reviewDue || note == reviewDone)
+	return w.env.Source != nil && t.Promotion != nil && w.memory.has(reviewKey(w.marks[t.Name]))
 }
 
 // endReviews leaves only those first reviews due that are to be repeated.
@@ -222,6 +221,7 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 		ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 		defer cancel()
 		readOffsets(ctx, w.env.Source, asked, w.byName, false)
+		w.dropReturned(ctx, asked)
 	}
 	all := map[string]sourceGroup{}
 	for _, g := range asked {
@@ -230,11 +230,26 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 	return all
 }
 
+// dropReturned follows the reading of groups in the other cluster, and leaves out the offsets that a way back has committed there.
+func (w *lateWatch) dropReturned(ctx context.Context, groups []sourceGroup) {
+	stored, err := w.env.Target.Offsets.Stored(ctx)
+	for i, g := range groups {
+		groups[i].err = cmp.Or(g.err, err)
+		maps.DeleteFunc(g.offsets, func(p partition, _ committed) bool {
+			return err != nil || stored[site.ReturnedKey(p.topic, p.number, g.name)].Note != ""
+		})
+	}
+}
+
 // judgesMove reports whether a group's commit in a promoted topic is to be compared with its present offsets in the other cluster: it has
 // had no copy, and no such commit has been judged.
 func (w *lateWatch) judgesMove(t mirror.Topic, group string, marks topicMarks) bool {
 	mark := w.marks[t.Name]
-	return w.getsLaterReviews(t) && (!marks[mark] || marks[earlyPrefix+mark] && w.committed[copiesKey(mark, group)].IsZero())
+	if !w.getsLaterReviews(t) {
+		return false
+	}
+	isUnjudged := marks[earlyPrefix+mark] && w.committed[copiesKey(mark, group)].IsZero()
+	return !marks[mark] || isUnjudged && !t.Promotion.Reverse // the way back does not wait for a marked group
 }
 
 // check decides about each of a group's topics.
@@ -335,8 +350,6 @@ func promotedWatch(ctx context.Context, env *site.Env, m *memory) (*lateWatch, e
 		}
 		if m.note(prefixTopic+t.Name) == noteSelected { // a mirror that is added after the promotion has copied no group
 			notes[reviewKey(topicMark(t.ID))] = reviewDue
-		} else if key := reviewKey(topicMark(t.ID)); t.Promotion.Reverse && m.note(key) == reviewDone {
-			notes[key] = reviewReversed
 		}
 		w.topics, notes[prefixTopic+t.Name] = append(w.topics, t), promotedNote(t.Origin.Topic)
 	}

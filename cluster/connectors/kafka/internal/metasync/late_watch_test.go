@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const backToFive = "`millstream group reset GROUP --topic a:0 --to-offset 5 --execute`"
@@ -380,6 +381,7 @@ func TestLaterReviewsSpare(t *testing.T) {
 			w.cutOver(mirror.Promotion{Reverse: true})
 			w.refresh()
 			w.refresh()
+			w.must(w.env().Store(w.t.Context(), connect.Position{Where: site.ReturnedKey("a", 0, "g"), Note: "new"}))
 			w.must(w.Logs.Promote(w.t.Context(), w.topic("a"), mirror.Promotion{}))
 			w.commit("g", "a", 5, "")
 			w.commitHere()

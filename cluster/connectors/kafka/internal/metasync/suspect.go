@@ -118,7 +118,7 @@ func (s *suspect) lacksCopies() bool {
 func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, there sourceGroup) {
 	for _, o := range offsets {
 		original, hasOriginal := there.offsets[partition{o.Topic, o.Partition}]
-		if hasOriginal && !o.Copied && s.isExact() {
+		if isUntouched := !recorded && !s.topic.Promotion.Forced; hasOriginal && !o.Copied && (s.isExact() || isUntouched) {
 			s.copies[o.Partition] = original.offset
 		}
 		if o.Copied || hasOriginal {
@@ -130,7 +130,8 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, th
 	}
 }
 
-// takeOriginals suspects a group without a copy if it has offsets in the other cluster. Records beyond the cut there are not here.
+// takeOriginals suspects a group without a copy if it has offsets in the other cluster. Without a way back, its records
+// beyond the cut are not those here.
 func (s *suspect) takeOriginals(there sourceGroup) {
 	for p, original := range there.offsets {
 		if p.topic != s.topic.Name {
@@ -140,7 +141,9 @@ func (s *suspect) takeOriginals(there sourceGroup) {
 		if all := s.topic.Promotion.Cut; int(p.number) < len(all) {
 			cut = all[p.number]
 		}
-		s.copies[p.number], s.complete, s.early = min(original.offset, cut), true, true
+		if s.copies[p.number], s.complete, s.early = original.offset, true, true; !s.topic.Promotion.Reverse {
+			s.copies[p.number] = min(original.offset, cut)
+		}
 	}
 }
 

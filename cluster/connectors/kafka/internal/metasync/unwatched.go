@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // Stage says why no task watches a mirror.
@@ -36,7 +37,7 @@ func Unwatched(ctx context.Context, env *site.Env, stage Stage) ([]string, error
 func ReturningGroups(ctx context.Context, env *site.Env, reversed []mirror.Topic) (warnings []string) {
 	w, err := lookOnce(ctx, env, reversed, Idle)
 	for _, line := range limited(w.issues.allLines()) {
-		warnings = append(warnings, line+". The way back has replaced its offsets in the other cluster, so make that reset there if it "+
+		warnings = append(warnings, line+". The way back may have replaced its offsets in the other cluster, so make that reset there if it "+
 			"moves back")
 	}
 	if err != nil {
@@ -60,12 +61,10 @@ func uncheckedCommits(err error) error {
 	return fmt.Errorf("whether consumers have skipped records is unknown, because the groups here cannot be read: %w", err)
 }
 
-// NeverCopied returns site.Env.NeverCopied. A mirror that was added after a topic's promotion does not know, and says false.
-func NeverCopied(env *site.Env) func(group string, p mirror.Partition) bool {
-	m, promoted := newMemory(env), site.Promoted(env)
-	return func(group string, p mirror.Partition) bool {
-		mark := topicMark(p.ID)
-		isKnown := !promoted[p.ID] || m.note(prefixTopic+p.Topic) == noteSelected || m.has(reviewKey(mark))
-		return isKnown && !slices.Contains(strings.Fields(m.note(groupKey(group))), mark)
-	}
+// NeverCopied reports whether a mirror's source offsets lack a record that a group has had a copied offset in a partition's topic. A mirror
+// that was added after the topic's promotion does not know, and gets false.
+func NeverCopied(stored map[string]connect.Position, group string, p mirror.Partition) bool {
+	mark := topicMark(p.ID)
+	isKnown := stored[prefixTopic+p.Topic].Note == noteSelected || stored[reviewKey(mark)].Note != ""
+	return isKnown && !slices.Contains(strings.Fields(stored[groupKey(group)].Note), mark)
 }

@@ -51,16 +51,10 @@ type groupCopier struct {
 	env        *site.Env
 	translator translator
 	stored     map[string]connect.Position // by groupKey
-
-	// These serve uncopied.go.
-	promotedAtStart map[record.TopicID]bool
-	begun           map[mirror.Partition]bool // it has had a complete round
-	hadCopies       map[string]bool           // by groupKey
 }
 
 func newGroupCopier(env *site.Env) *groupCopier {
 	c := &groupCopier{env: env, stored: map[string]connect.Position{}}
-	c.promotedAtStart, c.begun, c.hadCopies = site.Promoted(env), map[mirror.Partition]bool{}, map[string]bool{}
 	c.translator = translator{env.Target.Logs, map[mirror.Partition][]mark{}}
 	for where, p := range env.Stored {
 		if strings.HasPrefix(where, groupPrefix) {
@@ -85,7 +79,6 @@ type groupOffset struct {
 	ahead    bool // the group has read records that are not copied yet
 	done     bool // now is to be remembered
 	behind   bool
-	uncopied bool // the group has had no copied offset here
 }
 
 // returning is a group with offsets to copy back.
@@ -99,17 +92,17 @@ type returning struct {
 // pass is one run over all groups.
 type pass struct {
 	*groupCopier
-	round      *groupRound
-	parts      map[partitionName]*partition
-	seen       map[string]bool // by groupKey
-	changes    []connect.Position
-	keptCopies map[string]bool // those of hadCopies that still exist
+	round   *groupRound
+	parts   map[partitionName]*partition
+	seen    map[string]bool // by groupKey
+	changes []connect.Position
+	marks   map[string]connect.Position // the source offsets of all tasks
 }
 
 // copy copies all groups once. Only an error of Env.Store is returned.
 func (c *groupCopier) copy(ctx context.Context, parts []partition) (*groupRound, error) {
 	round := &groupRound{began: c.env.Task.Now(), partitions: map[mirror.Partition]groupStanding{}}
-	s := pass{groupCopier: c, round: round, parts: map[partitionName]*partition{}, seen: map[string]bool{}, keptCopies: map[string]bool{}}
+	s := pass{groupCopier: c, round: round, parts: map[partitionName]*partition{}, seen: map[string]bool{}}
 	for i := range parts {
 		if p := &parts[i]; p.mappable {
 			s.parts[partitionName{p.Topic, p.Number}], round.partitions[p.Partition] = p, groupStanding{}
@@ -123,14 +116,19 @@ func (c *groupCopier) copy(ctx context.Context, parts []partition) (*groupRound,
 	if err != nil {
 		s.unreadable("the groups", err)
 	}
+	if s.marks, err = c.env.Target.Offsets.Stored(ctx); err != nil {
+		s.unreadable("what the mirror has stored", err)
+		names = nil
+	}
 	for some := range slices.Chunk(slices.DeleteFunc(names, func(name string) bool { return !c.env.HasGroup(name) }), groupsAtOnce) {
-		s.copySome(ctx, some)
+		if err := s.copySome(ctx, some); err != nil {
+			return round, err
+		}
 	}
 	if !round.incomplete {
 		for p, standing := range round.partitions {
-			round.partitions[p], c.begun[p] = groupStanding{round.began, standing.behind}, true
+			round.partitions[p] = groupStanding{round.began, standing.behind}
 		}
-		maps.DeleteFunc(c.hadCopies, func(key string, _ bool) bool { return !s.keptCopies[key] })
 		s.forgetUnseen()
 	}
 	return round, s.store(ctx)
@@ -141,7 +139,7 @@ func (s *pass) unreadable(what string, err error) {
 	s.round.warnings = append(s.round.warnings, fmt.Sprintf("%s cannot be read in this cluster, so no offsets are copied back: %v", what, err))
 }
 
-func (s *pass) copySome(ctx context.Context, names []string) {
+func (s *pass) copySome(ctx context.Context, names []string) error {
 	var groups []*returning
 	for _, g := range s.env.Target.Groups.Describe(ctx, names) {
 		if g.Err != nil {
@@ -154,6 +152,12 @@ func (s *pass) copySome(ctx context.Context, names []string) {
 	}
 	s.excuseBeyondTheEnd(ctx, groups)
 	fetched := fetchOffsets(ctx, s.env.Source, groups)
+	for i, g := range groups {
+		s.holdUncopied(g, fetched[i])
+	}
+	if err := s.store(ctx); err != nil {
+		return err
+	}
 	site.Each(len(groups), parallel, func(i int) { groups[i].merge(ctx, s.env, fetched[i]) })
 	for _, g := range groups {
 		s.round.warnings = append(s.round.warnings, g.warnings...)
@@ -161,6 +165,7 @@ func (s *pass) copySome(ctx context.Context, names []string) {
 			s.account(g.name, o)
 		}
 	}
+	return nil
 }
 
 // excuseBeyondTheEnd keeps an offset that a tool has set beyond the end of its log from being ahead for ever. The ends are read anew,
@@ -190,15 +195,10 @@ func (s *pass) translated(ctx context.Context, g mirror.Group) *returning {
 	r := &returning{name: g.Name, share: g.Share}
 	for _, here := range g.Offsets {
 		p := s.parts[partitionName{here.Topic, here.Partition}]
-		if p == nil {
-			continue
-		}
-		hasHadCopy := s.hasHadCopy(g.Name, p.Partition, here)
-		if g.Reserved || here.Copied || here.Offset < 0 {
+		if p == nil || g.Reserved || here.Copied || here.Offset < 0 {
 			continue
 		}
 		o := groupOffset{of: p, key: groupKey(p.Partition, g.Name), metadata: here.Metadata, ahead: here.Offset > p.Next}
-		o.uncopied = !hasHadCopy && !g.Share
 		s.seen[o.key], o.last = true, parseCopied(s.stored[o.key].Note, p.Partition)
 		if err := s.translate(ctx, &o, here.Offset); err != nil {
 			r.warnings, o.behind = append(r.warnings, fmt.Sprintf("the offsets of group %q cannot be copied back: %v", g.Name, err)), true
@@ -227,14 +227,9 @@ func (s *pass) translate(ctx context.Context, o *groupOffset, offset record.Offs
 // merge commits what has changed here. The coordinator there rejects that while the group has members.
 func (g *returning) merge(ctx context.Context, env *site.Env, there fetchedOffsets) {
 	var changed []*groupOffset
-	var kept []string
 	for i := range g.offsets {
 		o := &g.offsets[i]
 		if o.behind = o.behind || there.err != nil; o.behind {
-			continue
-		}
-		if original := there.of(o.of); o.mayHaveSkipped(original) {
-			kept = append(kept, fmt.Sprintf("%s:%d=%d", o.of.Topic, o.of.Number, original.offset))
 			continue
 		}
 		switch decide(o.last, o.now, there.of(o.of)) {
@@ -249,9 +244,6 @@ func (g *returning) merge(ctx context.Context, env *site.Env, there fetchedOffse
 					g.name, o.of.Topic))
 			}
 		}
-	}
-	if len(kept) > 0 {
-		g.warnings = append(g.warnings, skipWarning(g.name, kept))
 	}
 	err := there.err
 	for i, failure := range commitOffsets(ctx, env.Source, g, changed) {
@@ -323,5 +315,6 @@ func (s *pass) store(ctx context.Context) error {
 			delete(s.stored, p.Where)
 		}
 	}
+	s.changes = nil
 	return nil
 }

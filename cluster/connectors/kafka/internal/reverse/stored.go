@@ -13,11 +13,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const groupPrefix = "reverse/group/"
+const groupPrefix = site.ReturnedPrefix
 
 type ledgerNote struct {
 	Topic string `json:"topic"`
@@ -32,7 +33,7 @@ type groupNote struct {
 func ledgerKey(p mirror.Partition) string { return fmt.Sprintf("reverse/log/%s/%d", p.Topic, p.Number) }
 
 func groupKey(p mirror.Partition, group string) string {
-	return fmt.Sprintf("%s%s/%d/%s", groupPrefix, p.Topic, p.Number, group)
+	return site.ReturnedKey(p.Topic, p.Number, group)
 }
 
 // nextVersion returns the source offset that replaces previous, which may be zero.

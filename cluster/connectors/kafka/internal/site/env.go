@@ -7,7 +7,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/mirror"
-	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -38,8 +37,6 @@ type Env struct {
 
 	// Stored holds the connector's source offsets at the start, by Where. Each part has a prefix of its own there.
 	Stored map[string]connect.Position
-	// NeverCopied reports whether Stored lacks a record that a group has had a copied offset in a partition's topic. It may be nil.
-	NeverCopied func(group string, p mirror.Partition) bool
 	// Store returns when source offsets are durable. Position.At must not decrease. It is nil in a request.
 	Store func(context.Context, ...connect.Position) error
 }
@@ -47,15 +44,6 @@ type Env struct {
 // Owns reports whether this task copies a partition, in either direction. It does not depend on which other topics there are.
 func (e *Env) Owns(topic string, partition int) bool {
 	return (messages.Hash(topic)+uint64(partition))%uint64(e.Task.Count) == uint64(e.Task.Number)
-}
-
-// Promoted returns the IDs of the mirror's topics that are promoted now.
-func Promoted(env *Env) map[record.TopicID]bool {
-	promoted := map[record.TopicID]bool{}
-	for _, t := range env.Target.Logs.Topics() {
-		promoted[t.ID] = !t.Mirrored()
-	}
-	return promoted
 }
 
 // Leads reports whether this task does what only one task of a mirror does.
