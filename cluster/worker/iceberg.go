@@ -99,9 +99,9 @@ func (w *Worker) sweepIndexes() {
 	}
 }
 
-// sweepRemovedTables runs until Close.
+// sweepRemovedTables runs until Close. It begins early, since a node may never run for a whole interval.
 func (w *Worker) sweepRemovedTables() {
-	for backoff.Sleep(w.ctx, lake.SweepInterval) == nil {
+	for wait := time.Minute; backoff.Sleep(w.ctx, wait) == nil; wait = lake.SweepInterval {
 		if err := w.ports.Lake.Sweep(w.ctx); err != nil { // it warns of each folder, and the store has a health check of its own
 			w.ports.Logger.Debug("removed Iceberg tables not checked", "err", err)
 		}

@@ -30,8 +30,9 @@ type client struct {
 	token   string         // may be empty
 	renewAt time.Time
 
-	turns   chan struct{} // iceberg.Services.LargeResponses; nil in tests
-	hasTurn bool
+	turns      chan struct{} // iceberg.Services.LargeResponses; nil in tests
+	hasTurn    bool
+	missedTurn bool // the request has ended while it waited for one
 }
 
 // responseCopies is how many times its size a response takes while it is read and parsed.
@@ -44,6 +45,7 @@ func (c *client) grow(ctx context.Context, bytes int64) error {
 		case c.turns <- struct{}{}:
 			c.hasTurn = true
 		case <-ctx.Done():
+			c.missedTurn = true
 			return ctx.Err()
 		}
 	}
@@ -53,6 +55,7 @@ func (c *client) grow(ctx context.Context, bytes int64) error {
 
 // release undoes grow.
 func (c *client) release() {
+	c.missedTurn = false
 	if c.task.Hold(0); c.hasTurn {
 		<-c.turns
 		c.hasTurn = false
@@ -115,6 +118,9 @@ func (c *client) send(ctx context.Context, method, address string, body []byte, 
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return ctx.Err()
+	case err != nil && c.missedTurn:
+		return fmt.Errorf("its large response was not read within %v, because this node was busy with those of other tasks: "+
+			"see the status of the node's other Iceberg sinks, and the load of their catalogs", c.timeout)
 	case err != nil && limited.Err() != nil:
 		return fmt.Errorf("no complete response within %v: see the catalog's log and its load", c.timeout)
 	case err != nil:

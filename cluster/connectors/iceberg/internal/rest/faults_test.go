@@ -225,7 +225,7 @@ func TestLargeResponses(t *testing.T) {
 		t.Error(err)
 	}
 	c.timeout = 200 * time.Millisecond
-	if _, err := load("large"); err == nil || len(turns) != 1 {
+	if _, err := load("large"); err == nil || !strings.Contains(err.Error(), "this node was busy") || len(turns) != 1 {
 		t.Errorf("without a turn: %v", err)
 	}
 }

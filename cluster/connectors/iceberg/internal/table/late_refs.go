@@ -69,7 +69,8 @@ func (t *Table) LostRefs() (all []string) {
 	}
 	for property, s := range sparedSnapshots(t.base.Metadata) {
 		all = append(all, fmt.Sprintf("has lost its tag or branch %.100q, which was set while the sink expired that snapshot. Its files are "+
-			"kept, and can be read through %.500s. To release them and end this warning, remove the table's property %.100s",
+			"kept, and can be read through %.500s. To release them, run the catalog's removal of orphan files after you end this warning: "+
+			"remove the table's property %.100s",
 			s.Ref, s.MetadataFile, property))
 	}
 	return all
