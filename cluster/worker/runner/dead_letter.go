@@ -114,6 +114,10 @@ func (e *encoder) deadLetterFetched(ctx context.Context, r *fetched, f recordErr
 	if err := e.verdictOf(r, f); err != nil {
 		return err
 	}
+	if e.Progress.hasLetter(e.letterOf(r)) {
+		r.part.dropDeadLetter(e.Task.Now(), r.Offset)
+		return nil
+	}
 	letter := r.Record
 	if last := lastRefuser(letter.Headers); last != "" && last != e.name {
 		mine := func(h record.Header) bool { return h.Key == HeaderRefusedBy && string(h.Value) == e.name }
@@ -127,6 +131,7 @@ func (e *encoder) deadLetterFetched(ctx context.Context, r *fetched, f recordErr
 		textHeader(errorHeaders+"offset", strconv.FormatInt(int64(r.Offset), 10)),
 	})
 	if err == nil {
+		e.unsent = append(e.unsent, e.letterOf(r))
 		r.part.dropDeadLetter(e.Task.Now(), r.Offset)
 	}
 	return err

@@ -33,7 +33,8 @@ type encoder struct {
 	// target.
 	uncounted   bool
 	counts      counts
-	deadLetters int64 // that it has ever added
+	deadLetters int64      // that it has ever added
+	unsent      []letterID // of a sink, in the batchSet
 
 	nowMs int64
 	any   int // chooses the partition of records that have neither key nor source offset
@@ -312,6 +313,7 @@ func (e *encoder) deliver(ctx context.Context, records []connect.Record) error {
 
 // restart is begin for callers that send the batch sets themselves.
 func (e *encoder) restart() {
+	e.unsent = nil
 	if e.batchSet.reset(); e.stale() {
 		e.forget()
 	}
@@ -321,7 +323,12 @@ func (e *encoder) restart() {
 // flush writes the batchSet without a producer. A batch whose response is lost is written twice.
 func (e *encoder) flush(ctx context.Context) error {
 	defer e.batchSet.reset()
-	return (&sender{taskEnv: e.taskEnv}).send(ctx, e.batchSet)
+	err := (&sender{taskEnv: e.taskEnv}).send(ctx, e.batchSet)
+	if err == nil && len(e.unsent) > 0 {
+		e.Progress.rememberLetters(e.unsent)
+	}
+	e.unsent = nil
+	return err
 }
 
 func onlyMoves(r *connect.Record) bool {

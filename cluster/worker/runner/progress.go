@@ -18,9 +18,10 @@ const maxReportedTopics = 10_000
 
 // Progress holds the counters that an attempt reports. The zero value is ready, and it is safe for concurrent use.
 type Progress struct {
-	mu     sync.Mutex
-	status Status
-	topics map[string]moved
+	mu      sync.Mutex
+	status  Status
+	topics  map[string]moved
+	letters map[letterID]bool
 
 	barrier  *capturestate.Barrier
 	suspects atomic.Pointer[suspects]
