@@ -231,9 +231,8 @@ func (w *Worker) warnOfCopies(metadata *placement.Table, d *defined, s *report.S
 			"the sink's settings, or send PUT /connectors/%s/topics/reset", strings.Join(deleted, ", "), d.name))
 	}
 	if topics = w.subscribed(d, topics); len(topics) > 0 {
-		warn(fmt.Sprintf("topic %s was created again or restored, so the target may keep rows that nothing will delete: run `millstream "+
-			"connect stop %s`, empty that copy, and run `millstream connect offsets %[2]s --reset --yes` and `millstream connect resume %[2]s`. "+
-			"The sink then delivers all its topics again. A reset without emptying, or setting an offset of that topic, accepts those rows",
-			strings.Join(topics, ", "), d.name))
+		warn(fmt.Sprintf("topic %s was created again or restored, so the target may keep rows that nothing will delete: %s. "+
+			"A reset without emptying, or setting an offset of that topic, accepts those rows",
+			strings.Join(topics, ", "), runner.RebuildAdvice(d.Plugin, d.name, topics...)))
 	}
 }

@@ -84,7 +84,9 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 			return "", err
 		}
 		return "The offsets for this connector have been altered successfully" + remark, w.forgetCopies(ctx, d, func(topic string) bool {
-			return d.recreated(w.ports.Port.Table(), topic) && slices.ContainsFunc(to.Sink, func(p connect.Place) bool { return p.Topic == topic })
+			metadata := w.ports.Port.Table()
+			isGone := metadata.Topics[topic] == nil || d.recreated(metadata, topic)
+			return isGone && slices.ContainsFunc(to.Sink, func(p connect.Place) bool { return p.Topic == topic })
 		})
 	})
 }
@@ -110,7 +112,7 @@ func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) 
 
 // keptRowsRemark precedes the reset of some partitions. The tasks of a sink then take its target for empty, so they cannot warn.
 func (w *Worker) keptRowsRemark(ctx context.Context, d *defined, isReset func(connect.Partition) bool) string {
-	if d.Way != waySink {
+	if d.Way != waySink || slices.Contains(appendingSinks, d.Plugin) {
 		return ""
 	}
 	at, _ := runner.ReadPositions(ctx, w.bare(d)) // the reset meets the same error

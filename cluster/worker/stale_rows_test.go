@@ -3,9 +3,12 @@
 package worker_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,12 +18,14 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const (
 	lostTombstones = "compaction may have removed tombstones of topic t"
+	returnedRows   = "deleted rows that another partition still has"
 	// The encoders of zstd are pooled, and cannot be shared between synctest bubbles.
 	icebergOfT = "class=iceberg-sink topics=t iceberg.control.commit.interval-ms=1000 " +
 		"iceberg.tables.write-props.write.parquet.compression-codec=snappy"
@@ -153,11 +158,7 @@ func TestSinkMissesTombstone(t *testing.T) {
 		})
 		w.hasRows("rebuilt", "again", 2)
 		w.warns("rebuilt", "")
-		w.whileStopped("accepted", func() {
-			offsets, err := w.api().Offsets(w.ctx, w.who, "accepted")
-			w.ok(err)
-			w.ok(failed(w.api().AlterOffsets(w.ctx, w.who, "accepted", offsets)))
-		})
+		w.accept("accepted")
 		w.warns("accepted", "")
 	})
 }
@@ -177,7 +178,7 @@ func TestPlainSinkMissesTombstone(t *testing.T) {
 					w.write(p, "-a")
 					w.compactsTo(int(p))
 				})
-				w.warns("copy", lostTombstones)
+				w.warns("copy", []string{lostTombstones, returnedRows}[p])
 				w.whileStopped("copy", func() { w.has(w.reset("copy"), "unless you empty the target") })
 				<-time.After(10 * time.Second) // the clock is fake
 				w.equal(strings.Contains(w.json(w.status("copy"), nil), lostTombstones), "false")
@@ -202,6 +203,121 @@ func TestResetTableMissesTombstone(t *testing.T) {
 		w.start()
 		w.warns("lake", lostTombstones)
 	})
+}
+
+// accept sets a sink's offsets unchanged.
+func (w lakeWorld) accept(connector string) {
+	w.whileStopped(connector, func() {
+		offsets, err := w.api().Offsets(w.ctx, w.who, connector)
+		w.ok(err)
+		w.ok(failed(w.api().AlterOffsets(w.ctx, w.who, connector, offsets)))
+	})
+}
+
+// Goal: a new sink warns if it may get a row whose tombstone has expired in another partition, and only then. Method: the topic grows
+// from one partition to two between some records and others. Two rows remain.
+func TestNewSinkGetsDeletedRow(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, first, second []string
+		warning               string
+	}{
+		"moved":             {[]string{"a"}, nil, []string{"-a", "b"}, returnedRows},
+		"before the growth": {[]string{"a", "-a", "b"}, nil, []string{"c"}, ""},
+		"no earlier row":    {nil, []string{"b"}, []string{"a", "-a", "c"}, ""},
+		"no tombstone":      {[]string{"a"}, nil, []string{"b", "b"}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLake(t, func(w lakeWorld) {
+				w.write(0, c.before...)
+				w.ok(w.m.Client().AddPartitions(w.ctx, "t", 2))
+				w.write(0, c.first...)
+				w.write(1, c.second...)
+				w.compactsTo(2)
+				w.create("lake", icebergOfT)
+				w.hasRows("lake", "t", 2)
+				w.warns("lake", c.warning)
+				w.start()
+				w.warns("lake", c.warning)
+				w.accept("lake")
+				w.warns("lake", "")
+			})
+		})
+	}
+}
+
+// Goal: a table that transforms choose warns of a reset also if its first record arrives in a later attempt.
+func TestResetOfRoutedTable(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		w.write(0, "a")
+		w.create("lake", icebergOfT+" transforms=r transforms.r.type=RegexRouter transforms.r.regex=t transforms.r.replacement=u")
+		w.hasRows("lake", "u", 1)
+		w.whileStopped("lake", func() {
+			w.write(0, "-a")
+			w.compactsTo(0)
+			w.reset("lake")
+		})
+		w.warns("lake", "")
+		w.start()
+		w.write(0, "b")
+		w.hasRows("lake", "u", 2)
+		w.warns("lake", lostTombstones)
+		w.accept("lake")
+		w.warns("lake", "")
+	})
+}
+
+// Goal: a table that was not emptied for a reset warns if the log now starts beyond its offset. A new one does not.
+func TestResetBeyondFormerOffset(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "t"))
+		w.ok(failed(w.m.Client().CreateTopic(w.ctx, client.NewTopic{Name: "t", Partitions: 1, Configs: map[string]string{
+			"retention.ms": "60000", "segment.ms": "1000",
+		}})))
+		w.write(0, "a")
+		w.create("lake", icebergOfT+" mode=upsert")
+		w.hasRows("lake", "t", 1)
+		w.whileStopped("lake", func() {
+			w.write(0, "-a")
+			w.compactsTo(0)
+			w.reset("lake")
+		})
+		w.warns("lake", lostTombstones)
+		w.start()
+		w.warns("lake", lostTombstones)
+		w.accept("lake")
+		w.warns("lake", "")
+		w.create("new", icebergOfT+" mode=upsert")
+		w.warns("new", "")
+	})
+}
+
+// Goal: the reset of one topic ends the warning about its deletion, before or after it is created again. Method: the request of
+// `connect offsets --reset --topic`.
+func TestResetOfDeletedTopic(t *testing.T) {
+	for _, resetsFirst := range []bool{true, false} {
+		t.Run(fmt.Sprint(resetsFirst), func(t *testing.T) {
+			withLake(t, func(w lakeWorld) {
+				create := func() { w.ok(failed(w.m.Client().CreateTopic(w.ctx, client.NewTopic{Name: "t", Partitions: 1}))) }
+				w.write(0, "a")
+				w.create("lake", icebergOfT)
+				w.hasRows("lake", "t", 1)
+				w.whileStopped("lake", func() {
+					if w.ok(w.m.Client().DeleteTopic(w.ctx, "t")); !resetsFirst {
+						create()
+						w.has(w.status("lake").Warnings, "offsets lake --reset --topic t --yes")
+					}
+					w.ok(w.patch("lake", "iceberg.tables", "lake.again"))
+					first := report.Offset{Partition: map[string]any{"kafka_topic": "t", "kafka_partition": int64(0)}}
+					if w.ok(failed(w.api().AlterOffsets(w.ctx, w.who, "lake", report.Offsets{Offsets: []report.Offset{first}}))); resetsFirst {
+						create()
+					}
+				})
+				w.write(0, "b")
+				w.hasRows("lake", "again", 1)
+				w.warns("lake", "")
+			})
+		})
+	}
 }
 
 // Goal: a date that a declaration reads with the day first is a warning, also after a restart.
@@ -229,4 +345,44 @@ func TestSinkWarnsOfDayFirst(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Goal: a task that keeps failing before its commit writes a dead letter once. Method: the catalog fails each commit for a while.
+func TestRetriesWriteOneDeadLetter(t *testing.T) {
+	var refused atomic.Int64
+	plugin := icebergsink.Sink()
+	plugin.Sink = func(task connect.Task) connect.Sink {
+		services := *task.Services.(*iceberg.Services)
+		open := services.Catalog
+		services.Catalog = func() (iceberg.Catalog, error) {
+			c, err := open()
+			return refusingCatalog{c, &refused}, err
+		}
+		task.Services = &services
+		return icebergsink.Sink().Sink(task)
+	}
+	c := cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{plugin}}}
+	c.ObjectStore.URL = t.TempDir()
+	withMember(t, c, func(w world) {
+		w.ok(failed(w.m.Client().CreateTopic(w.ctx, client.NewTopic{Name: "t", Partitions: 1})))
+		for _, value := range []string{`{"n":1}`, `{"n":{"m":2}}`} {
+			w.ok(failed(w.m.Client().Produce(w.ctx, client.Record{Topic: "t", Value: []byte(value)})))
+		}
+		w.create("lake", icebergOfT)
+		w.becomes(func() any {
+			<-time.After(10 * time.Second) // the clock is fake
+			return refused.Load() > 3
+		}, "true")
+		w.equal(len(w.records("connect-lake-dead-letter")), "1")
+	})
+}
+
+type refusingCatalog struct {
+	iceberg.Catalog
+	refused *atomic.Int64
+}
+
+func (c refusingCatalog) Commit(context.Context, *iceberg.Table, iceberg.Change) (*iceberg.Table, error) {
+	c.refused.Add(1)
+	return nil, errors.New("the catalog is down")
 }

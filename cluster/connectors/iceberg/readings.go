@@ -7,9 +7,10 @@ package iceberg
 //	a user has set the offsets     at the first record that it gets again; offsets that are set unchanged accept the table as it is
 //	the topic was created again    at once, if it is upserted: nothing will delete the rows of the former topic
 //
-// If compaction has left no record to get again, the task warns of expired tombstones; see KeepsRowsOf.
+// If compaction or retention has left no record to get again, the task warns of lost tombstones; see FormerEnd.
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -55,14 +56,14 @@ func (t *target) resume() {
 	t.dropFormerTopics()
 }
 
-// KeepsRowsOf implements history.RowKeeper.
-func (s *sink) KeepsRowsOf(p connect.Partition) bool {
+// FormerEnd implements history.RowKeeper, for the table that has got least far.
+func (s *sink) FormerEnd(p connect.Partition) (end record.Offset) {
 	for _, t := range s.targets {
 		if at := t.progress[p]; at != nil && at.former > 0 && t.Ledger.Upsert && !t.IsEmpty() {
-			return true
+			end = min(cmp.Or(end, at.former), at.former)
 		}
 	}
-	return false
+	return end
 }
 
 // warnOfReset gives each reset a warning of its own, since the user may have accepted an earlier one.

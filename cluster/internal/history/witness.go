@@ -30,8 +30,9 @@ type Spreader interface {
 
 // RowKeeper is a connect.Bookkeeper that knows whether its target was emptied when the sink's offsets were reset.
 type RowKeeper interface {
-	// KeepsRowsOf reports whether the target has rows from an earlier reading of a partition, which tombstones would delete. It does no I/O.
-	KeepsRowsOf(p connect.Partition) bool
+	// FormerEnd returns how far an earlier reading of a partition has got, if the target still has its rows and tombstones would delete
+	// them. Otherwise it returns 0. It does no I/O.
+	FormerEnd(p connect.Partition) record.Offset
 }
 
 // ReceiptKeeper is a connect.Bookkeeper that can tell from a short text whether its target still has what it has written. The text is

@@ -37,9 +37,8 @@ type part struct {
 	rows    RowReader           // as of the last fetch that brought records
 	lineage
 
-	atStart      bool // the plugin was opened at the start of the log
-	assumesEmpty bool // its tombstoneNote was taken then, for an empty target
-	withheld     withheld
+	atStart  bool // the plugin was opened at the start of the log
+	withheld withheld
 
 	pendingDrops []pendingDrop // that the durable offset has not passed
 

@@ -58,7 +58,7 @@ const (
 	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
 	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
 	growthForm  = " partitions=%d reordered=%d"
-	expiryForm  = " began=%d cleaned=%d expired=%d stale=%t"
+	expiryForm  = " began=%d cleaned=%d expired=%d stale=%t returned=%t empty=%t start=%d"
 	dayFirstKey = " dayfirst="
 	missedKey   = " missed="
 	receiptKey  = " receipt="
@@ -77,7 +77,7 @@ func (n note) String() string {
 		optional += fmt.Sprintf(growthForm, n.partitions, n.reordered)
 	}
 	if n.tombstoneNote != (tombstoneNote{}) {
-		optional += fmt.Sprintf(expiryForm, n.beganWith, n.cleaned, n.expired, n.lacksDeletes)
+		optional += fmt.Sprintf(expiryForm, n.beganWith, n.cleaned, n.expired, n.lacksDeletes, n.hasReturned, n.assumesEmpty, n.start)
 	}
 	if n.dayFirstAt > 0 {
 		optional += fmt.Sprintf("%s%d", dayFirstKey, n.dayFirstAt)
@@ -108,7 +108,8 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 			_, err = fmt.Sscanf(text[i:], growthForm, &n.partitions, &n.reordered)
 		}
 		if i := strings.Index(text, " began="); i >= 0 && err == nil {
-			_, err = fmt.Sscanf(text[i:], expiryForm, &n.beganWith, &n.cleaned, &n.expired, &n.lacksDeletes)
+			_, err = fmt.Sscanf(text[i:], expiryForm,
+				&n.beganWith, &n.cleaned, &n.expired, &n.lacksDeletes, &n.hasReturned, &n.assumesEmpty, &n.start)
 		}
 		if _, at, ok := strings.Cut(text, dayFirstKey); ok && err == nil {
 			_, err = fmt.Sscanf(at, "%d", &n.dayFirstAt)

@@ -254,6 +254,20 @@ func TestStoredReceipt(t *testing.T) {
 	}
 }
 
+// Goal: what a sink has noted of tombstones and dates stays readable. Method: the sample of its first format.
+func TestStoredTombstoneNote(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-tombstones-1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	metadata := strings.TrimSpace(string(sample))
+	want := tombstoneNote{beganWith: 2, cleaned: 18, expired: 5, lacksDeletes: true, hasReturned: true, assumesEmpty: true, start: 1}
+	n, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: metadata})
+	if !ours || n.tombstoneNote != want || n.dayFirstAt != 19 || n.receipt != "a-Z_9" || n.String() != metadata {
+		t.Error(n)
+	}
+}
+
 // Goal: a new hole always concerns a source, and a lost end only if no row shows how far it has written. Method: a table.
 func TestGapOfLoss(t *testing.T) {
 	for name, c := range map[string]struct {

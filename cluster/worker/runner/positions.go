@@ -109,7 +109,12 @@ func (s *taskEnv) alterSink(ctx context.Context, to []connect.Place) error {
 		return err
 	}
 	return unless(fault.GroupIDNotFound, requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
-		s.Port.DeleteGroupOffsets(s.who, Group(s.name), forget, deadline, func(errs []error, err error) { done(cmp.Or(err, cmp.Or(errs...))) })
+		s.Port.DeleteGroupOffsets(s.who, Group(s.name), forget, deadline, func(errs []error, err error) {
+			for _, failure := range errs {
+				err = cmp.Or(err, unless(fault.UnknownTopicOrPartition, failure)) // a topic's offsets go with it
+			}
+			done(err)
+		})
 	}))
 }
 
@@ -130,7 +135,7 @@ func (k *sink) addLineages(ctx context.Context, set []broker.CommitOffset) error
 			}
 		}
 		if n, _ := p.lastNote(); n.leaderEpoch > 0 {
-			n.missed, n.lacksDeletes, n.growthNote = 0, false, growthNote{} // as in lineageNote
+			n.missed, n.lacksDeletes, n.hasReturned, n.growthNote = 0, false, false, growthNote{} // as in lineageNote
 			set[i].Metadata = note{topic: n.topic, offset: -1, lineage: n.lineage}.String()
 		}
 		return nil

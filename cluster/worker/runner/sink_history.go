@@ -150,7 +150,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 // accepts the records that the sink has missed.
 func (p *part) lineageNote() note {
 	n := note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
-	n.missed, n.lacksDeletes, n.growthNote, n.receipt = 0, false, growthNote{}, ""
+	n.missed, n.lacksDeletes, n.hasReturned, n.growthNote, n.receipt = 0, false, false, growthNote{}, ""
 	return n
 }
 

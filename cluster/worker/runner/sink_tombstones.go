@@ -8,20 +8,27 @@ package runner
 // A target counts as empty if a reset or a user has put the sink at the partition's start, with two exceptions: the plugin knows better,
 // or the partition was added after the sink had begun, so that its tombstones may be for rows of the others.
 //
-// The warning lasts until the user resets or sets the partition's offset; see lineageNote.
+// An empty target is no help if the topic has grown: compaction works within a partition, so a key's row from before the growth outlives
+// its tombstone in another one. That has a warning of its own, since a rebuild brings the row back.
+//
+// A warning lasts until the user resets or sets the partition's offset; see lineageNote.
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 )
 
 // tombstoneNote says which expired tombstones of a partition are no news.
@@ -30,36 +37,110 @@ type tombstoneNote struct {
 	cleaned      uint64        // broker.Removals.Cleaned before that
 	expired      record.Offset // the tombstones below it had expired by then, or have been warned of
 	lacksDeletes bool          // the target may keep deleted rows
+	hasReturned  bool          // it may have got a deleted row from another partition
+	assumesEmpty bool          // cleaned, expired or start was taken for an empty target
+	start        record.Offset // of the log, when the sink began without an offset
 }
+
+// deletesRows is false for a sink that only appends.
+func (k *sink) deletesRows() bool { return k.Copied != nil }
 
 // resumeTombstones sets the notes of the partitions that begin anew. It must precede their first fetch.
 func (k *sink) resumeTombstones(ctx context.Context) error {
+	if !k.deletesRows() {
+		return nil
+	}
 	return each(len(k.parts), func(i int) error {
 		p := k.parts[i]
 		_, ours := noteOf(p.stored)
+		if !ours {
+			p.assumesEmpty, p.start = false, 0
+		}
+		if p.stored.Offset < 0 {
+			p.start = p.next
+		}
 		if continues := ours && !p.atStart || p.beganWith > 0 && (ours || !p.atStart); continues {
 			return nil
 		}
-		if p.tombstoneNote = (tombstoneNote{}); p.end == 0 {
+		if p.tombstoneNote = (tombstoneNote{start: p.start}); p.end == 0 {
 			return nil
 		}
 		added, err := k.wasAddedLater(ctx, p)
 		if err != nil || added {
 			return err
 		}
-		removals, err := k.removals(ctx, p)
-		if p.atStart { // otherwise a tool has erased the note, and the target may have rows
-			p.cleaned, p.assumesEmpty = removals.Cleaned, true
-		}
-		if err != nil || removals.Known && removals.Tombstones == 0 {
+		return k.beginTombstones(ctx, p)
+	})
+}
+
+func (k *sink) beginTombstones(ctx context.Context, p *part) error {
+	removals, err := k.removals(ctx, p)
+	if err != nil {
+		return err
+	}
+	if !removals.Known || removals.Tombstones > 0 {
+		is, err := k.look(ctx, p.topic, p.number)
+		if err != nil {
 			return err
 		}
-		is, err := k.look(ctx, p.topic, p.number)
 		if is.Tombstones > is.Start {
 			p.expired = is.Tombstones
 		}
-		return err
+	}
+	if !p.atStart { // a tool has erased the note, and the target may have rows
+		return nil
+	}
+	p.cleaned = removals.Cleaned
+	p.assumesEmpty = p.cleaned > 0 || p.expired > 0 || p.start > 0
+	return k.checkReturnedRows(ctx, p, p.expired)
+}
+
+// checkReturnedRows is for a partition whose tombstones below an offset the sink will not get. It matters if some may have followed the
+// topic's first growth, and another partition still has a row from before the last one.
+func (k *sink) checkReturnedRows(ctx context.Context, p *part, expired record.Offset) error {
+	if expired == 0 || p.hasReturned {
+		return nil
+	}
+	t := p.topic
+	counts := placement.EarlierCounts(t.GrownFrom, t.Partitions, k.table.NodesEver())
+	if len(counts) == 0 || slices.ContainsFunc(t.Ends, func(e placement.Ends) bool {
+		return len(e.Before) <= int(counts[0]) && p.number < len(e.Before) && expired <= e.Before[p.number]
+	}) {
+		return nil
+	}
+	for other := range int(slices.Max(counts)) {
+		if other == p.number {
+			continue
+		}
+		found, err := k.hasRowBeforeGrowth(ctx, t, other)
+		if p.hasReturned = found; found || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasRowBeforeGrowth reads a partition up to its first row.
+func (k *sink) hasRowBeforeGrowth(ctx context.Context, t *placement.Topic, number int) (found bool, _ error) {
+	is, err := k.look(ctx, t, number)
+	if err != nil {
+		return false, err
+	}
+	end := is.End
+	if all := growthsOf(t); len(all) > 0 && number < len(all[len(all)-1].After) {
+		end = min(end, all[len(all)-1].After[number])
+	}
+	errFound := errors.New("found")
+	_, err = k.visit(ctx, t, number, is.Start, end, func(f *fetched, damage error) error {
+		if found = damage != nil || f.Value != nil; found {
+			return errFound
+		}
+		return nil
 	})
+	if found {
+		return true, nil
+	}
+	return false, err
 }
 
 // wasAddedLater reports whether the sink had delivered records of a topic before that got a partition.
@@ -92,19 +173,26 @@ func (k *sink) removals(ctx context.Context, p *part) (broker.Removals, error) {
 	return removals, nil
 }
 
-// noteKeptRows withdraws the assumption of an empty target where the plugin knows better. It may learn that only from a record.
+// noteKeptRows withdraws the assumption of an empty target where the plugin knows better. It may learn that only from a record, in any
+// later attempt.
 func (k *sink) noteKeptRows() {
 	keeper, ok := k.plugin.(history.RowKeeper)
 	for _, p := range k.parts {
-		if ok && p.assumesEmpty && (p.cleaned > 0 || p.expired > 0) && keeper.KeepsRowsOf(p.name()) {
-			p.assumesEmpty = false
-			p.tombstoneNote = tombstoneNote{beganWith: len(p.topic.Partitions), expired: p.expired, lacksDeletes: p.lacksDeletes || p.expired > 0}
+		if !ok || !p.assumesEmpty {
+			continue
+		}
+		if former := keeper.FormerEnd(p.name()); former > 0 {
+			p.lacksDeletes = p.lacksDeletes || p.expired > 0 || p.start > former
+			p.beganWith, p.cleaned, p.assumesEmpty = len(p.topic.Partitions), 0, false
 		}
 	}
 }
 
 // checkTombstones must precede the delivery of results.
 func (k *sink) checkTombstones(results []fetchResult) error {
+	if !k.deletesRows() {
+		return nil
+	}
 	begins := false
 	for _, h := range results {
 		p := h.part
@@ -133,6 +221,9 @@ func (k *sink) checkCompactedGap(p *part, at record.Offset) error {
 		return err
 	}
 	removals, err := k.removals(k.attemptCtx, p)
+	if err == nil {
+		err = k.checkReturnedRows(k.attemptCtx, p, is.Tombstones)
+	}
 	if err != nil {
 		return err
 	}
@@ -144,17 +235,30 @@ func (k *sink) checkCompactedGap(p *part, at record.Offset) error {
 	return nil
 }
 
-func (k *sink) tombstoneWarnings() (all []string) {
+// RebuildAdvice says how to give a sink's target a new copy of some topics, and leave the others alone.
+func RebuildAdvice(plugin, connector string, topics ...string) string {
 	empty := "empty the topic's part of the target"
-	if k.Plugin.Name == iceberg.SinkName {
+	if plugin == iceberg.SinkName {
 		empty = "drop the topic's tables (`millstream iceberg rm`, or in their catalog)"
 	}
+	return fmt.Sprintf("run `millstream connect stop %s`, %s, and run `millstream connect offsets %[1]s --reset --topic %[3]s --yes` and "+
+		"`millstream connect resume %[1]s`", connector, empty, strings.Join(topics, " --topic "))
+}
+
+func (k *sink) tombstoneWarnings() (all []string) {
 	for _, p := range k.parts {
-		if p.lacksDeletes {
-			all = append(all, fmt.Sprintf("compaction may have removed tombstones of topic %s before the sink read them, so the target may "+
-				"keep deleted rows: raise delete.retention.ms, stop the sink, %s, run `millstream connect offsets %s --reset --topic %[1]s "+
-				"--yes`, and resume it. To accept the target as it is, set those offsets unchanged instead", p.topic.Name, empty, k.name))
+		switch name := p.topic.Name; {
+		case p.hasReturned:
+			all = append(all, fmt.Sprintf("topic %s has got more partitions, and tombstones have expired before the sink read them, so the "+
+				"target may have deleted rows that another partition still has, also after a rebuild: set delete.retention.ms to %d on the "+
+				"topic, and delete such rows again. Then stop the sink, and set its offsets of the topic unchanged, which ends this warning",
+				name, sqlsource.LastingTombstonesMs))
+		case p.lacksDeletes:
+			all = append(all, fmt.Sprintf("retention or compaction may have removed tombstones of topic %s before the sink read them, so the "+
+				"target may keep deleted rows: raise delete.retention.ms or retention.ms, %s. To accept the target as it is, set those offsets "+
+				"unchanged instead", name, RebuildAdvice(k.Plugin.Name, k.name, name)))
 		}
 	}
+	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -78,6 +78,7 @@ func (s *shell) changeOffsets(c *urfave.Context, name string) (err error) {
 }
 
 // resetTopics deletes a sink's offsets in some topics. A topic without any is no error, so that the command can be repeated.
+// It is named in the request too, since that ends the warning about a deleted topic.
 func resetTopics(ctx context.Context, cl *connectors.Client, name string, topics []string) (said string, err error) {
 	all, err := cl.Offsets(ctx, name)
 	if err != nil {
@@ -96,13 +97,15 @@ func resetTopics(ctx context.Context, cl *connectors.Client, name string, topics
 			lines = append(lines, "the offsets in topic "+topic+" are deleted")
 		} else {
 			lines = append(lines, "it has no offsets in topic "+topic)
+			deletions.Offsets = append(deletions.Offsets, report.Offset{Partition: map[string]any{"kafka_topic": topic, "kafka_partition": 0}})
 		}
 	}
-	if found != nil {
+	info, err := cl.Status(ctx, name)
+	if err == nil && info.Type == "sink" {
 		said, err = cl.AlterOffsets(ctx, name, deletions)
-		if _, remark, ok := strings.Cut(said, "; "); ok {
-			lines = append(lines, remark)
-		}
+	}
+	if _, remark, ok := strings.Cut(said, "; "); ok {
+		lines = append(lines, remark)
 	}
 	return strings.Join(lines, "; "), err
 }
