@@ -236,7 +236,7 @@ func (w *lateWatch) dropReturned(ctx context.Context, groups []sourceGroup) {
 	for i, g := range groups {
 		groups[i].err = cmp.Or(g.err, err)
 		maps.DeleteFunc(g.offsets, func(p partition, _ committed) bool {
-			return err != nil || stored[site.ReturnedKey(p.topic, p.number, g.name)].Note != ""
+			return err != nil || strings.Contains(stored[site.ReturnedKey(p.topic, p.number, g.name)].Note, w.byName[p.topic].ID.String())
 		})
 	}
 }

@@ -142,7 +142,7 @@ func TestEarlyStartAfterThePromotion(t *testing.T) {
 	w.refresh()
 	w.commitHere()
 	w.refresh()
-	w.warns("group g: ", "were started without a copied offset", backToFive)
+	w.warns("group g: ", "started without a copied offset", backToFive)
 }
 
 // Goal: a commit that may have replaced the promotion's first copy is a warning if the other cluster cannot tell. Method: it fails in three
@@ -345,9 +345,10 @@ func TestMembersWithoutACopy(t *testing.T) {
 			w.cutOver(mirror.Promotion{Forced: true})
 			w.restart()
 		},
-		"paused until it has committed": func(w *world) { join(w); w.cutOver(mirror.Promotion{}) },
-		"paused until before that":      func(w *world) { join(w); w.cutOver(mirror.Promotion{}); w.refresh() },
-		"it appears afterwards":         func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); join(w) },
+		"paused until it has committed":      func(w *world) { join(w); w.cutOver(mirror.Promotion{}) },
+		"paused until before that":           func(w *world) { join(w); w.cutOver(mirror.Promotion{}); w.refresh() },
+		"it appears before the first review": func(w *world) { w.cutOver(mirror.Promotion{Reverse: true}); join(w) },
+		"it appears afterwards":              func(w *world) { w.cutOver(mirror.Promotion{}); w.refresh(); join(w) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newGroupWorld(t)
@@ -381,7 +382,8 @@ func TestLaterReviewsSpare(t *testing.T) {
 			w.cutOver(mirror.Promotion{Reverse: true})
 			w.refresh()
 			w.refresh()
-			w.must(w.env().Store(w.t.Context(), connect.Position{Where: site.ReturnedKey("a", 0, "g"), Note: "new"}))
+			isNew := connect.Position{Where: site.ReturnedKey("a", 0, "g"), Note: "new " + w.topic("a").ID.String()}
+			w.must(w.env().Store(w.t.Context(), isNew))
 			w.must(w.Logs.Promote(w.t.Context(), w.topic("a"), mirror.Promotion{}))
 			w.commit("g", "a", 5, "")
 			w.commitHere()
@@ -413,4 +415,19 @@ func TestGroupBeyondTheCut(t *testing.T) {
 	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 30})
 	w.refresh()
 	w.warns("group g: ", "--to-offset 20 ")
+}
+
+// Goal: a group that has caught up there is named too, if it starts here after later records. Method: no review precedes its commit.
+func TestCaughtUpGroupWithoutACopy(t *testing.T) {
+	for _, reverse := range []bool{false, true} {
+		t.Run(fmt.Sprint("reverse=", reverse), func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			w.cutOver(mirror.Promotion{Reverse: reverse})
+			w.commit("g", "a", 20, "")
+			w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 30})
+			w.refresh()
+			w.warns("group g: ", "--to-offset 20 ")
+		})
+	}
 }

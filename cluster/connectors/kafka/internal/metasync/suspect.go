@@ -42,7 +42,7 @@ type suspect struct {
 	topic       mirror.Topic
 	late, early bool // its marks
 	used        bool // it has committed here
-	simple      bool // members do not vouch for it, since nobody has ever joined it in the other cluster, or it may have had no copy
+	simple      bool // nobody has ever joined it in the other cluster
 	complete    bool // copies has all of its offsets in the other cluster
 	copies      copies
 	own         copies // what it has committed here
@@ -123,7 +123,7 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, th
 		}
 		if o.Copied || hasOriginal {
 			s.late, s.early = s.late || !recorded, s.early || o.Early
-			s.simple = s.simple || !recorded && !o.Copied // there may have been no copy for members to continue at
+			s.early = s.early || !recorded && !o.Copied // it may have appeared there after the promotion, and so have had no copy
 		} else if there.err != nil {
 			s.late = s.late || !recorded && doubts || o.Early
 		}
@@ -191,8 +191,8 @@ func (s *suspect) warning() issue {
 		"group lag GROUP` showed the copied offsets"
 	switch {
 	case s.early:
-		what = "its consumers were started without a copied offset, so they began by auto.offset.reset, and may have skipped records"
-		harmless = "if you have reset it"
+		what = "its consumers seem to have started without a copied offset, by auto.offset.reset, and may have skipped records"
+		harmless = "if you have reset it, or `millstream group lag GROUP` showed its offsets before they started"
 	case len(s.copies) == 0:
 		what = "the mirror cannot tell whether it has skipped records, because its offsets in the other cluster at the promotion are unknown"
 		harmless = strings.Replace(harmless, "if", "if it is a new group, or", 1)

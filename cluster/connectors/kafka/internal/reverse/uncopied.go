@@ -5,22 +5,38 @@ package reverse
 // stored them. If it has none there, it is new. That is stored before the first commit there, which would otherwise look like evidence.
 
 import (
+	"fmt"
+
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
+	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
+// newNote takes the place of a groupNote for a new group: until its first commit there, and after its deletion here.
+func newNote(p mirror.Partition) string { return "new " + p.ID.String() }
+
+func (s *pass) noteNew(key string, p mirror.Partition) {
+	if was := s.stored[key]; was.Note != newNote(p) {
+		s.changes = append(s.changes, connect.Position{Where: key, At: connect.Mark{was.At[0] + 1}, Note: newNote(p)})
+	}
+}
+
 // holdUncopied decides about the offsets of a group that have had no copy.
 func (s *pass) holdUncopied(g *returning, there fetchedOffsets) {
+	isRequest, isHeld := s.env.Store == nil, false
 	for i := range g.offsets {
-		o := &g.offsets[i]
-		newNote := "new " + o.of.ID.String() // it takes the place of a groupNote until the first commit
-		isKnown := o.last != nil || s.stored[o.key].Note == newNote || !metasync.NeverCopied(s.marks, g.name, o.of.Partition)
+		o, p := &g.offsets[i], g.offsets[i].of.Partition
+		isKnown := o.last != nil || s.stored[o.key].Note == newNote(p) || !metasync.NeverCopied(s.marks, g.name, p)
 		switch {
 		case isKnown || g.share || there.err != nil:
-		case there.of(o.of).offset != noOffset:
-			o.behind = true
+		case there.of(o.of).offset != noOffset || isRequest:
+			o.behind, isHeld = true, true
 		default:
-			s.changes = append(s.changes, connect.Position{Where: o.key, At: connect.Mark{s.stored[o.key].At[0] + 1}, Note: newNote})
+			s.noteNew(o.key, p)
 		}
+	}
+	if isHeld && isRequest {
+		g.warnings = append(g.warnings, fmt.Sprintf("group %q is new here, and is copied back when a task has seen it: resume the mirror "+
+			"if it is paused, and wait up to a minute", g.name))
 	}
 }
