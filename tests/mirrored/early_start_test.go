@@ -174,3 +174,28 @@ func TestWayBackWaitsForUncopiedOffsets(t *testing.T) {
 		})
 	}
 }
+
+// Goal: the end of the way back names a group that has just moved without a copy, and later looks keep its former offset. Method: the end
+// follows the commit at once, and is repeated until it succeeds.
+func TestEndOfTheWayBackNamesUncopiedGroup(t *testing.T) {
+	const remedy = "--topic orders:0 --to-offset 1 "
+	there, here := sqlSite(t), sqlSite(t)
+	orders := client.TopicPartition{Topic: "orders"}
+	there.ok(there.sql(declareOrders))
+	there.order(1, 2, 3)
+	here.follow(there, "refresh.interval.ms=500")
+	here.result(here.mirrors().Promote(here.ctx, operator, "old", mirror.Promote{Reverse: true}))
+	there.commit("late", orders, 1)
+	here.commit("late", orders, 3)
+	var ended mirror.Result
+	clustertest.Eventually(t, func() error {
+		request, err := here.mirrors().Promote(here.ctx, operator, "old", mirror.Promote{EndReverse: true})
+		if err == nil {
+			ended, err = request(here.ctx)
+		}
+		return err
+	})
+	here.has(fmt.Sprint(ended.Promoted.Warnings), "group late: ", remedy)
+	here.ok(here.Connect().Pause(here.ctx, operator, "old"), here.Connect().Resume(here.ctx, operator, "old"))
+	clustertest.Await(t, "the status names it", func() bool { return strings.Contains(here.problems(), remedy) })
+}

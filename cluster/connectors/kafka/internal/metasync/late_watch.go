@@ -211,7 +211,7 @@ func (w *lateWatch) readThere(ctx context.Context, groups []mirror.Group) map[st
 		isReplaced := func(o mirror.GroupOffset) bool {
 			mark := w.marks[o.Topic]
 			isFirst := w.unreviewed[o.Topic] && !g.OnlyMembersCommit && (o.Early || !marks[mark] || marks[latePrefix+mark])
-			return !o.Copied && (isFirst || w.judgesMove(w.byName[o.Topic], g.Name, marks))
+			return !o.Copied && (isFirst || w.judgesMove(w.byName[o.Topic], marks))
 		}
 		if !g.Reserved && !g.Share && w.env.HasGroup(g.Name) && slices.ContainsFunc(g.Offsets, isReplaced) {
 			asked = append(asked, sourceGroup{name: g.Name, err: site.ErrOmitted})
@@ -241,15 +241,10 @@ func (w *lateWatch) dropReturned(ctx context.Context, groups []sourceGroup) {
 	}
 }
 
-// judgesMove reports whether a group's commit in a promoted topic is to be compared with its present offsets in the other cluster: it has
-// had no copy, and no such commit has been judged.
-func (w *lateWatch) judgesMove(t mirror.Topic, group string, marks topicMarks) bool {
-	mark := w.marks[t.Name]
-	if !w.getsLaterReviews(t) {
-		return false
-	}
-	isUnjudged := marks[earlyPrefix+mark] && w.committed[copiesKey(mark, group)].IsZero()
-	return !marks[mark] || isUnjudged && !t.Promotion.Reverse // the way back does not wait for a marked group
+// judgesMove reports whether a group has had no copy in a promoted topic, so that its commit is compared with its offsets in the other
+// cluster. That happens once: a way back may replace them afterwards.
+func (w *lateWatch) judgesMove(t mirror.Topic, marks topicMarks) bool {
+	return w.getsLaterReviews(t) && !marks[w.marks[t.Name]]
 }
 
 // check decides about each of a group's topics.
@@ -258,7 +253,7 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 	before := maps.Clone(marks)
 	for _, t := range w.topics {
 		mark := w.marks[t.Name]
-		isReviewed := len(offsets[t.Name]) > 0 && (w.unreviewed[t.Name] || w.getsLaterReviews(t) && !marks[mark])
+		isReviewed := len(offsets[t.Name]) > 0 && (w.unreviewed[t.Name] || w.judgesMove(t, marks))
 		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && !isReviewed {
 			continue
 		}
@@ -270,7 +265,7 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 		}
 		if s.observe(offsets[t.Name]); w.unreviewed[t.Name] {
 			w.review(&s, here, offsets[t.Name], marks[mark], there)
-		} else if s.used && w.judgesMove(t, here.Name, marks) {
+		} else if s.used && w.judgesMove(t, marks) {
 			s.takeOriginals(there) // judge ends the suspicion if it is not further here, as after a reset
 		}
 		if s.late || s.early {

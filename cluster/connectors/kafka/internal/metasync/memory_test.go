@@ -28,10 +28,10 @@ func TestStoredMarks(t *testing.T) {
 	text, err := os.ReadFile("../../../../../tests/stored/testdata/mirror-marks-1.txt")
 	w.must(err)
 	env := w.request()
-	env.Target.Logs, env.Stored = sampleTopics{}, map[string]connect.Position{}
+	env.Target.Logs = sampleTopics{}
 	for line := range strings.Lines(string(text)) {
 		where, note, _ := strings.Cut(strings.TrimSpace(line), " ")
-		env.Stored[where] = connect.Position{Where: where, Note: note}
+		w.must(w.env().Store(t.Context(), connect.Position{Where: where, Note: note}))
 	}
 	w.commitHere()
 	w.here.set("unrecorded", mirror.GroupOffset{Topic: "a", Offset: 5, Copied: true})

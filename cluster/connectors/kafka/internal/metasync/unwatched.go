@@ -47,7 +47,11 @@ func ReturningGroups(ctx context.Context, env *site.Env, reversed []mirror.Topic
 }
 
 func lookOnce(ctx context.Context, env *site.Env, topics []mirror.Topic, stage Stage) (*lateWatch, error) {
-	m := newMemory(env)
+	current := *env
+	if stored, err := env.Target.Offsets.Stored(ctx); err == nil { // a task may have marked a group since the request began
+		current.Stored = stored
+	}
+	m := newMemory(&current)
 	m.store = nil
 	w, _ := promotedWatch(ctx, env, m) // only storing can fail
 	w.topics, w.removed = topics, stage == Removed
