@@ -160,16 +160,6 @@ func TestSinkMissesTombstone(t *testing.T) {
 		w.warns("rebuilt", "")
 		w.accept("accepted")
 		w.warns("accepted", "")
-
-		w.whileStopped("level", func() { // it goes back across a tombstone that it has delivered
-			offsets, err := w.api().Offsets(w.ctx, w.who, "level")
-			w.ok(err)
-			offsets.Offsets[0].Offset = map[string]any{"kafka_offset": "2"}
-			w.ok(failed(w.api().AlterOffsets(w.ctx, w.who, "level", offsets)))
-		})
-		w.is("level", "RUNNING RUNNING")
-		<-time.After(10 * time.Second) // the clock is fake
-		w.lacks(w.json(w.status("level"), nil), lostTombstones)
 	})
 }
 

@@ -129,9 +129,6 @@ func (k *sink) addLineages(ctx context.Context, set []broker.CommitOffset) error
 		p := k.parts[i]
 		if epochs[i] > 0 {
 			err := k.resumePart(ctx, p)
-			if p.beganWith > 0 { // a sink that goes back has delivered the tombstones up to its former offset
-				p.expired = max(p.expired, min(p.stored.Offset, p.next))
-			}
 			if endIsDamaged := fault.CodeOf(err) == fault.PolicyViolation; !endIsDamaged { // see logOf
 				set[i].Metadata = p.lineageNote().String()
 				return err
