@@ -407,14 +407,19 @@ func TestLaterReviewsSpare(t *testing.T) {
 
 // Goal: the remedy for a group that has read beyond the cut there skips no record here. Method: it commits 25 there after a cut at 20.
 func TestGroupBeyondTheCut(t *testing.T) {
-	w := newGroupWorld(t)
-	w.fill("a", 20, 20)
-	w.cutOver(mirror.Promotion{})
-	w.refresh()
-	w.commit("g", "a", 25, "")
-	w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 30})
-	w.refresh()
-	w.warns("group g: ", "--to-offset 20 ")
+	for _, isFirstReview := range []bool{false, true} {
+		t.Run(fmt.Sprint("isFirstReview=", isFirstReview), func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			if w.cutOver(mirror.Promotion{}); !isFirstReview {
+				w.refresh()
+			}
+			w.commit("g", "a", 25, "")
+			w.here.set("g", mirror.GroupOffset{Topic: "a", Offset: 30})
+			w.refresh()
+			w.warns("group g: ", "--to-offset 20 ")
+		})
+	}
 }
 
 // Goal: a group that has caught up there is named too, if it starts here after later records. Method: no review precedes its commit.

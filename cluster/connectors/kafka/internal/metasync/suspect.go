@@ -119,7 +119,7 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, th
 	for _, o := range offsets {
 		original, hasOriginal := there.offsets[partition{o.Topic, o.Partition}]
 		if isUntouched := !recorded && !s.topic.Promotion.Forced; hasOriginal && !o.Copied && (s.isExact() || isUntouched) {
-			s.copies[o.Partition] = original.offset
+			s.copies[o.Partition] = s.withinCut(o.Partition, original.offset)
 		}
 		if o.Copied || hasOriginal {
 			s.late, s.early = s.late || !recorded, s.early || o.Early
@@ -130,20 +130,24 @@ func (s *suspect) review(offsets []mirror.GroupOffset, recorded, doubts bool, th
 	}
 }
 
-// takeOriginals suspects a group without a copy if it has offsets in the other cluster. Without a way back, its records
-// beyond the cut are not those here.
+// takeOriginals suspects a group without a copy if it has offsets in the other cluster.
 func (s *suspect) takeOriginals(there sourceGroup) {
 	for p, original := range there.offsets {
-		if p.topic != s.topic.Name {
-			continue
+		if p.topic == s.topic.Name {
+			s.copies[p.number], s.complete, s.early = s.withinCut(p.number, original.offset), true, true
 		}
-		var cut record.Offset // of a partition that was added there
-		if all := s.topic.Promotion.Cut; int(p.number) < len(all) {
-			cut = all[p.number]
-		}
-		if s.copies[p.number], s.complete, s.early = original.offset, true, true; !s.topic.Promotion.Reverse {
-			s.copies[p.number] = min(original.offset, cut)
-		}
+	}
+}
+
+// withinCut limits an offset of the other cluster, whose records beyond the cut are not those here unless a way back writes them.
+func (s *suspect) withinCut(n record.Partition, offset record.Offset) record.Offset {
+	switch cut := s.topic.Promotion.Cut; {
+	case s.topic.Promotion.Reverse:
+		return offset
+	case int(n) >= len(cut): // it was added there
+		return 0
+	default:
+		return min(offset, cut[n])
 	}
 }
 

@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -48,15 +49,16 @@ func ReturningGroups(ctx context.Context, env *site.Env, reversed []mirror.Topic
 
 func lookOnce(ctx context.Context, env *site.Env, topics []mirror.Topic, stage Stage) (*lateWatch, error) {
 	current := *env
-	if stored, err := env.Target.Offsets.Stored(ctx); err == nil { // a task may have marked a group since the request began
+	stored, storedErr := env.Target.Offsets.Stored(ctx) // a task may have marked a group since the request began
+	if storedErr == nil {
 		current.Stored = stored
 	}
 	m := newMemory(&current)
 	m.store = nil
 	w, _ := promotedWatch(ctx, env, m) // only storing can fail
 	w.topics, w.removed = topics, stage == Removed
-	if unread, _ := w.run(ctx); unread != nil {
-		return w, uncheckedCommits(unread)
+	if unread, _ := w.run(ctx); unread != nil || storedErr != nil {
+		return w, uncheckedCommits(cmp.Or(unread, storedErr))
 	}
 	return w, nil
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -290,18 +289,14 @@ func (s *pass) account(group string, o groupOffset) {
 
 // forgetUnseen drops what is stored about offsets that have been deleted here.
 func (s *pass) forgetUnseen() {
-	prefixes := make(map[string]mirror.Partition, len(s.parts))
+	prefixes := make(map[string]bool, len(s.parts))
 	for _, p := range s.parts {
-		prefixes[groupKey(p.Partition, "")] = p.Partition
+		prefixes[groupKey(p.Partition, "")] = true
 	}
 	const beforeGroup = 4 // parts of a groupKey
 	for key, p := range s.stored {
 		if parts := strings.SplitAfterN(key, "/", beforeGroup+1); len(parts) > beforeGroup && !s.seen[key] {
-			switch of, isOwn := prefixes[strings.TrimSuffix(key, parts[beforeGroup])]; {
-			case !isOwn:
-			case strings.Contains(p.Note, of.ID.String()) && metasync.NeverCopied(s.marks, parts[beforeGroup], of):
-				s.noteNew(key, of) // its offset there is still one that the way back has committed
-			default:
+			if prefixes[strings.TrimSuffix(key, parts[beforeGroup])] {
 				s.changes = append(s.changes, connect.Position{Where: key, At: p.At, Gone: true})
 			}
 		}

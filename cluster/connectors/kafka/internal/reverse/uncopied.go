@@ -12,14 +12,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// newNote takes the place of a groupNote for a new group: until its first commit there, and after its deletion here.
+// newNote takes the place of a groupNote for a new group, until its first commit there.
 func newNote(p mirror.Partition) string { return "new " + p.ID.String() }
-
-func (s *pass) noteNew(key string, p mirror.Partition) {
-	if was := s.stored[key]; was.Note != newNote(p) {
-		s.changes = append(s.changes, connect.Position{Where: key, At: connect.Mark{was.At[0] + 1}, Note: newNote(p)})
-	}
-}
 
 // holdUncopied decides about the offsets of a group that have had no copy.
 func (s *pass) holdUncopied(g *returning, there fetchedOffsets) {
@@ -32,11 +26,11 @@ func (s *pass) holdUncopied(g *returning, there fetchedOffsets) {
 		case there.of(o.of).offset != noOffset || isRequest:
 			o.behind, isHeld = true, true
 		default:
-			s.noteNew(o.key, p)
+			s.changes = append(s.changes, connect.Position{Where: o.key, At: connect.Mark{s.stored[o.key].At[0] + 1}, Note: newNote(p)})
 		}
 	}
 	if isHeld && isRequest {
-		g.warnings = append(g.warnings, fmt.Sprintf("group %q is new here, and is copied back when a task has seen it: resume the mirror "+
-			"if it is paused, and wait up to a minute", g.name))
+		g.warnings = append(g.warnings, fmt.Sprintf("group %q is not copied back before a task has seen it: resume the mirror if it is "+
+			"paused, and wait up to a minute; after --force, set its offsets in the other cluster yourself", g.name))
 	}
 }
