@@ -89,8 +89,6 @@ func TestDayFirstIsWarnedOf(t *testing.T) {
 			w.has(ask(statements.Request{Prepared: p}, `["2024-03-01"]`), pgtext.DayFirstWarning)
 		}
 		w.has(ask(statements.Request{Text: inPostgres + "SELECT s::date FROM t"}, `["2024-03-02"]`), pgtext.DayFirstWarning)
-		strict := statements.Request{Text: inPostgres + "SELECT s::date FROM t", Properties: map[string]string{"read.on.warning": "error"}}
-		w.has(ask(strict, `["2024-03-02"]`), pgtext.DayFirstWarning)
 		w.equal(ask(statements.Request{Text: inPostgres + "SELECT '03/13/2024'::date FROM t WHERE s = '02.03.2024'"}, `["2024-03-13"]`), "[]")
 	})
 }

@@ -79,12 +79,12 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 	}
 	warnings, err := r.check(ctx, recent)
 	earlier, unread := r.snapshot.firstWarnings(r.sources, warnings)
-	if err = cmp.Or(err, r.reject(earlier)); err != nil {
+	if err = cmp.Or(err, r.reject(earlier), r.reject(onlyWarnings(q.Notes))); err != nil {
 		return Ending{}, err
 	}
 	r.snapshot.keepWarnings(unread, warnings)
 	q.Notes, q.Status = slices.Concat(q.Notes, warnings, earlier), func() ([]string, error) { return r.check(ctx, nil) }
-	if !r.push {
+	if q.Reject = r.reject; !r.push {
 		q.SettledMs = r.engine.settledMs(ctx, r.sources, warnings)
 	}
 	began, before := time.Now(), r.engine.read.Load()
@@ -99,15 +99,19 @@ func (r readPolicy) run(ctx context.Context, recent *catalog, q transient.Query,
 		}
 	}
 	ending.Notes = slices.DeleteFunc(ending.Notes, func(note string) bool { return slices.Contains(q.Notes, note) })
-	aboutSources := slices.DeleteFunc(slices.Clone(ending.Notes), isAboutText)
 	if err == nil {
-		err = r.reject(aboutSources)
+		err = r.reject(ending.Notes)
 	}
-	r.snapshot.keepWarnings(unread, slices.DeleteFunc(aboutSources, func(note string) bool { return !strings.HasPrefix(note, warningPrefix) }))
+	r.snapshot.keepWarnings(unread, slices.DeleteFunc(onlyWarnings(ending.Notes), isAboutText))
 	return ending, err
 }
 
-// isAboutText is true for a warning that casts no doubt on a query's sources.
+// onlyWarnings returns a copy of notes without the notices.
+func onlyWarnings(notes []string) []string {
+	return slices.DeleteFunc(slices.Clone(notes), func(note string) bool { return !strings.HasPrefix(note, warningPrefix) })
+}
+
+// isAboutText is true for a warning about a misread text. A later query of the transaction gets it only if it reads that text too.
 func isAboutText(note string) bool {
 	return pgtext.IsMisreading(strings.TrimPrefix(note, warningPrefix))
 }
@@ -209,7 +213,7 @@ func (r readPolicy) reject(warnings []string) error {
 	}
 	hint := "to read it all the same, SET '" + onWarning + "' = 'warn'"
 	if strings.HasPrefix(r.who.ClientID, "pg_dump") { // its user cannot run SET
-		hint = "the dump would be incomplete or out of date; to accept that, run it with PGOPTIONS='-c " + onWarning + "=warn'"
+		hint = "the dump may be incomplete, out of date or wrong; to accept that, run it with PGOPTIONS='-c " + onWarning + "=warn'"
 	}
 	return notCurrentAt(r.at, fault.New(fault.PolicyViolation, "%s", strings.TrimPrefix(warnings[0], warningPrefix)).WithHint("%s", hint))
 }

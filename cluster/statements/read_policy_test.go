@@ -29,6 +29,24 @@ func TestStrictReadOfSkippedRecord(t *testing.T) {
 	})
 }
 
+// Goal: a warning fails a strict read whenever it arises. Method: a date that begins with the day, in a record, in a cast and in a
+// constant, also for a push query without an end. The control does not read the date.
+func TestStrictReadOfDayFirst(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do("CREATE TABLE t (k VARCHAR PRIMARY KEY, d DATE, s VARCHAR) WITH (PARTITIONS = 1)")
+		w.produce(client.Record{Topic: "t", Key: []byte("a"), Value: []byte(`{"d":"02.03.2024","s":"02.03.2024"}`)})
+		for _, text := range []string{
+			"SELECT d FROM t", "SELECT CAST(s AS DATE) FROM t", "SELECT d FROM t WHERE d > '01.03.2024'",
+			"SET 'auto.offset.reset' = 'earliest'; SELECT d FROM t EMIT CHANGES",
+		} {
+			_, err := w.ask(strictly + text)
+			w.hasState(err, "55000")
+			w.has(err, "with the day first")
+		}
+		w.rows(strictly+"SELECT k FROM t", `["a"]`)
+	})
+}
+
 // Goal: a strict read fails if its connector does so during it, however short it is. Method: the feed notices within 100 ms, so a second
 // reader renews the cache just before that.
 func TestStrictReadOfFailedConnector(t *testing.T) {

@@ -1,6 +1,7 @@
 package transient
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,6 +19,7 @@ func (s *session) noteLostRows(g *plan.Graph) error {
 	note := func(warning string, err error) error {
 		if warning != "" {
 			s.header.Notes = append(slices.Clip(s.header.Notes), "warning: "+warning)
+			return cmp.Or(err, s.reject(warning))
 		}
 		return err
 	}

@@ -83,6 +83,8 @@ type Query struct {
 	Notes []string // for the Header
 	// Status returns the current warnings about Sources, or an error that ends a push query. It may be nil.
 	Status func() ([]string, error)
+	// Reject returns an error if the warnings that a push query has met must end it. It may be nil.
+	Reject func(warnings []string) error
 }
 
 // Listing describes a running session.

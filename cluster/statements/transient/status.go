@@ -1,6 +1,7 @@
 package transient
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -18,13 +19,20 @@ type statusWatch struct {
 	due  time.Time
 }
 
+func (s *session) reject(warnings ...string) error {
+	if s.Reject == nil {
+		return nil
+	}
+	return s.Reject(warnings)
+}
+
 // watchStatus sends the warnings that are new. Rows without a method Warn get them in the Ending.
 func (s *session) watchStatus(now time.Time) error {
 	if s.Status == nil || !s.begun || !s.header.Push || now.Before(s.status.due) {
 		return nil
 	}
 	current, err := s.Status()
-	if err != nil {
+	if err = cmp.Or(err, s.reject(s.tally.notes()...)); err != nil {
 		return err
 	}
 	out, live := s.out.(interface{ Warn(string) error })
