@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -75,5 +76,23 @@ func TestAfterTruncateWithoutKey(t *testing.T) {
 		w.do(inPostgres + `INSERT INTO seed VALUES (2, 5);
 			CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT n AS k, sum(k) AS n FROM seed GROUP BY seed.n`)
 		w.gives("SELECT k, n FROM sums", "[5,2]")
+	})
+}
+
+// Goal: a deletion by key removes a record whose value is unreadable, so that a strict read succeeds. Method: each statement, on a key
+// with and one without an earlier row. The control is a condition on the value.
+func TestDeletionOfUnreadableValues(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (k text PRIMARY KEY, v int) WITH (PARTITIONS = 3)")
+		for _, text := range []string{"DELETE FROM t WHERE k IN ('a', 'b', 'c')", "DELETE FROM t WHERE k < 'c'", "DELETE FROM t", "TRUNCATE t"} {
+			w.do(inPostgres + "INSERT INTO t VALUES ('a', 1)")
+			for _, key := range []string{"a", "b"} {
+				w.produce(client.Record{Topic: "t", Key: []byte(key), Value: []byte("junk")})
+			}
+			w.has(w.do(inPostgres+"DELETE FROM t WHERE k = 'b' AND v IS NULL").Notes, "has not seen 1 unreadable")
+			result := w.do(inPostgres + text)
+			w.equal(fmt.Sprint(text, result.Rows, result.Notes), text+"2 []")
+			w.rows(strictly+"SELECT * FROM t", "[]")
+		}
 	})
 }

@@ -61,6 +61,7 @@ type Inserted struct {
 type Reader interface {
 	batch.Scanner
 	ScanRecords(ctx context.Context, r batch.Request, emit func(row.Row, record.Partition, *record.Record) error) error
+	ScanKeys(ctx context.Context, r batch.Request, emit func(row.Row, record.Partition, *record.Record) error) error
 }
 
 // Env is what a statement is evaluated with.
@@ -182,7 +183,9 @@ func (s planScanner) Scan(ctx context.Context, r batch.Request, emit func(row.Ro
 		if err := s.BeforeScan(r.Source); err != nil {
 			return err
 		}
-		s.noteRead(r)
+		if s.noteRead(r); s.deletesByKey(r) {
+			return s.Reader.ScanKeys(ctx, r, func(key row.Row, _ record.Partition, _ *record.Record) error { return emit(key) })
+		}
 		return s.Reader.Scan(ctx, r, emit)
 	}
 	picked := make(row.Row, len(r.Fields))
@@ -195,6 +198,12 @@ func (s planScanner) Scan(ctx context.Context, r batch.Request, emit func(row.Ro
 		}
 	}
 	return nil
+}
+
+// deletesByKey reports whether a DELETE needs only keys of its table from a scan, which then includes rows with an unreadable value.
+func (v *evaluation) deletesByKey(r batch.Request) bool {
+	isNoKey := func(field int) bool { return !slices.Contains(v.target.encoder.Keys, field) }
+	return v.Kind == Delete && r.Source.Name == v.target.Name && !r.History && !slices.ContainsFunc(r.Fields, isNoKey)
 }
 
 func (v *evaluation) noteRead(r batch.Request) {
@@ -227,7 +236,11 @@ func (v *evaluation) lookUp(ctx context.Context, keys []row.Row, onlyKeys bool, 
 	if onlyKeys {
 		request.Fields, keySlots = slices.Concat(t.encoder.Keys, needed), format.AllSlots(len(keySlots))
 	}
-	err := v.Reader.ScanRecords(ctx, request, func(r row.Row, p record.Partition, from *record.Record) error {
+	scanRecords := v.Reader.ScanRecords
+	if onlyKeys && v.deletesByKey(request) {
+		scanRecords = v.Reader.ScanKeys
+	}
+	err := scanRecords(ctx, request, func(r row.Row, p record.Partition, from *record.Record) error {
 		if onlyKeys {
 			r = r[:len(keySlots)]
 		}

@@ -2,10 +2,8 @@ package mutation
 
 import (
 	"context"
-	"errors"
 
 	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
-	"github.com/millstream-io/millstream/cluster/statements/transient/scan"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql/batch"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -17,12 +15,8 @@ import (
 func Tombstones(ctx context.Context, table source.Source, env Env, emit func(*atomicwrite.Record) error) error {
 	v, request := evaluation{Env: env}, batch.Request{Source: table, Fields: table.KeyColumns()}
 	var out atomicwrite.Record
-	err := env.Reader.ScanRecords(ctx, request, func(_ row.Row, p record.Partition, from *record.Record) error {
+	return env.Reader.ScanKeys(ctx, request, func(_ row.Row, p record.Partition, from *record.Record) error {
 		out = v.tombstone(&stored{partition: p, record: source.Record{Key: append([]byte{}, from.Key...)}})
 		return emit(&out)
 	})
-	if _, is := errors.AsType[*scan.UnreadableError](err); is { // it is reported after all rows, and its row is deleted too
-		return nil
-	}
-	return err
 }

@@ -29,6 +29,26 @@ func (e *UnreadableError) Error() string {
 //
 // Unstable: it is for the engine.
 func (s *Scanner) ScanRecords(ctx context.Context, r batch.Request, emit func(row.Row, record.Partition, *record.Record) error) error {
+	t := s.tableWithRecords(r, emit)
+	owner, remembered := &strictOwner{Owner: s.Owner, table: t, told: s.remembered}, s.remembered
+	s.Owner, s.remembered = owner, nil
+	defer func() { s.Owner, s.remembered = owner.Owner, remembered }()
+	if err := t.scan(ctx); err != nil {
+		return err
+	}
+	return owner.err
+}
+
+// ScanKeys is ScanRecords for a deletion. r.Fields must be key columns. It also passes the keys whose newest value is unreadable.
+//
+// Unstable: it is for the engine.
+func (s *Scanner) ScanKeys(ctx context.Context, r batch.Request, emit func(row.Row, record.Partition, *record.Record) error) error {
+	t := s.tableWithRecords(r, emit)
+	t.keysOnly = true
+	return t.scan(ctx)
+}
+
+func (s *Scanner) tableWithRecords(r batch.Request, emit func(row.Row, record.Partition, *record.Record) error) *table {
 	width, declared := len(r.Fields), len(r.Source.Columns)
 	r.Fields = append(slices.Clip(r.Fields), declared+1, declared+2) // ROWPARTITION and ROWOFFSET
 	t := &table{Request: r, of: s}
@@ -41,13 +61,7 @@ func (s *Scanner) ScanRecords(ctx context.Context, r batch.Request, emit func(ro
 		}
 		return errDamagedEntry
 	}
-	owner, remembered := &strictOwner{Owner: s.Owner, table: t, told: s.remembered}, s.remembered
-	s.Owner, s.remembered = owner, nil
-	defer func() { s.Owner, s.remembered = owner.Owner, remembered }()
-	if err := t.scan(ctx); err != nil {
-		return err
-	}
-	return owner.err
+	return t
 }
 
 // strictOwner keeps the first unreadable record that has a key.

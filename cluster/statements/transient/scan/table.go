@@ -35,6 +35,8 @@ type table struct {
 	wanted []string // sorted ids without suffixes; nil: all
 	low    string   // the ids before it are done
 
+	keysOnly bool // see Scanner.ScanKeys
+
 	placement   source.Placement
 	watchesKeys bool             // see checkPlacement
 	expired     bool             // compaction may have removed tombstones
@@ -215,10 +217,22 @@ func (t *table) resolve(ctx context.Context, encoded []byte) error {
 		if err := t.of.fatal(partition{t.Source.Topic, c.partition}, c.Offset, cause); err != nil {
 			return err
 		}
+		if t.keysOnly {
+			return t.emitKey(ctx, c)
+		}
 		t.report(c.partition, c.Offset, 1, cause)
 		e = slices.Delete(e, at, at+1)
 	}
 	return nil
+}
+
+// emitKey emits a record whose value is unreadable. It decodes the key as that of a tombstone, as classify has done.
+func (t *table) emitKey(ctx context.Context, c *change) error {
+	tombstone := record.Record{Offset: c.Offset, Key: c.Key, Headers: c.Headers}
+	if _, err := t.of.decode(ctx, t.layout.decoder, c.partition, &tombstone, t.values); err != nil {
+		return &UnreadableError{c.partition, c.Offset, err}
+	}
+	return t.emit(t.values[:len(t.Fields)])
 }
 
 // reportKeyless also serves a look-up, since any of those records might have been meant for its key.
