@@ -416,6 +416,10 @@ func unverifiedWarning(old, next *source) string {
 	if len(violations) == 0 {
 		return ""
 	}
-	return "a new CHECK or NOT NULL is not verified for the existing rows of " + next.called() + "; find those that violate it with " +
+	warning := "a new CHECK or NOT NULL is not verified for the existing rows of " + next.called()
+	if next.updatable() && (len(violations) > 1 || unfilledWarning(old, next) != "") {
+		warning += " (one UPDATE must set all columns of a row that violate a constraint, including new columns)"
+	}
+	return warning + "; find those that violate it with " +
 		"SELECT * FROM " + next.nameInStatement() + " WHERE " + strings.Join(violations, " OR ")
 }

@@ -405,3 +405,14 @@ func TestRetypedColumnRemedy(t *testing.T) {
 		w.rows(inPostgres+"SELECT v::text FROM next", `["2024-03-01 00:00:00"]`)
 	})
 }
+
+// Goal: the remedies of a replacement that tightens several columns say that they need one UPDATE. Method: a new and an old column.
+func TestOneUpdateForSeveralConstraints(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (id int PRIMARY KEY, c int); INSERT INTO t VALUES (1, NULL)")
+		replaced := w.do(inPostgres + "CREATE OR REPLACE TABLE t (id int PRIMARY KEY, c int NOT NULL, e int NOT NULL DEFAULT 7)")
+		w.has(replaced.Notes, "one UPDATE must set all columns")
+		w.do(inPostgres + "UPDATE t SET c = 0, e = DEFAULT")
+		w.rows("SELECT * FROM t", "[1,0,7]")
+	})
+}

@@ -113,8 +113,8 @@ func (a requester) withheldInputs(found inputVerdicts, topics []string, fed stri
 // withheldWarning says "may", because the hidden rows need not be among those that a query asks for.
 func withheldWarning(input string, err error) string {
 	if errors.Is(err, atomicwrite.ErrWithheld) {
-		return fmt.Sprintf("the result may lack rows that were written to %s after a transaction that is still open; they appear when "+
-			"that has ended, and millstream txn ls shows it", input)
+		return fmt.Sprintf("the result may lack rows that were written to %s after a transaction that is still open; millstream txn ls "+
+			"shows it; try again when it has ended", input)
 	}
 	return fmt.Sprintf("the result may lack rows of %s if an open transaction hides them, which could not be checked (%v); FLUSH waits "+
 		"for such rows, and millstream txn ls shows the transactions", input, err)

@@ -163,7 +163,9 @@ func (f withRegistry) settle(ctx context.Context, s format.Spec, checkOnly bool)
 	case checkOnly:
 		err = f.check(ctx, subject, c.Schema)
 	default:
-		c.Version, err = f.registry.Register(ctx, subject, c.Schema)
+		if c.Version, err = f.registry.Register(ctx, subject, c.Schema); schema.CodeOf(err) == schema.Incompatible {
+			err = fmt.Errorf("%w; %s", err, levelRemedy(subject))
+		}
 	}
 	if misfit != nil && schema.CodeOf(err) == schema.Incompatible {
 		err = fmt.Errorf("the columns do not fit version %d of %q: %w. Their own schema is rejected: %w", newest.Number, subject, misfit, err)
@@ -184,10 +186,14 @@ func (f withRegistry) check(ctx context.Context, subject string, s schema.Schema
 		return nil
 	case len(found) > 0:
 		return schema.Refuse(schema.Incompatible, "the schema is not compatible with an earlier one of the subject %q: %s; "+
-			"change the columns; or, if all consumers of the topic can read both schemas, change the level of the subject: "+
-			"millstream schema compat %s --set none", subject, strings.Join(found, "; "), subject)
+			"change the columns; or, %s", subject, strings.Join(found, "; "), levelRemedy(subject))
 	}
 	return err
+}
+
+func levelRemedy(subject string) string {
+	return "if all consumers of the topic can read both schemas, change the level of the subject: millstream schema compat " + subject +
+		" --set none"
 }
 
 func isUnknown(err error) bool { return schema.CodeOf(err).Status() == http.StatusNotFound }

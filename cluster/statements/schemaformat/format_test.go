@@ -252,7 +252,7 @@ func TestEvolution(t *testing.T) {
 		}
 		w.reads(name, "a VARCHAR, b VARCHAR", w.written(name, "b VARCHAR", `{"b":"B"}`), `{"a":null,"b":"B"}`)
 		for _, checkOnly := range []bool{true, false} {
-			w.refused(w.format(name).Register(t.Context(), w.spec("b DOUBLE"), checkOnly), "not compatible")
+			w.refused(w.format(name).Register(t.Context(), w.spec("b DOUBLE"), checkOnly), "millstream schema compat")
 		}
 		if _, err := w.write(name, "b DOUBLE", "{}"); !errors.Is(err, serde.ErrUnusable) {
 			t.Errorf("%s: %v", name, err)
