@@ -191,13 +191,20 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 	return true, nil
 }
 
+// maxEncodings bounds how often the two rows of one change are encoded. A column needs at most four rounds to become a string for both.
+const maxEncodings = 10
+
 // upsert deletes the row that a record replaces or deletes, unless its key does that, and adds its new row.
 func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, err error) {
 	plan, err := t.planUpsert(e, gone)
 	if err != nil || !plan.puts && !plan.deletes {
 		return false, err
 	}
-	for version := -1; version != t.version; { // the columns for one row may change the encoding of the other
+	for version, round := -1, 0; version != t.version; round++ { // the columns for one row may change the encoding of the other
+		if round == maxEncodings {
+			return false, unfit("the change's former row and its new one keep needing different types for a column: set %s, so that only "+
+				"those columns of the former row count", keyIDColumns)
+		}
 		if version = t.version; plan.deletes {
 			if t.former, err = t.encodeKeyed(ctx, e, &plan.former, &plan.identity, t.former[:0]); err != nil {
 				return false, err

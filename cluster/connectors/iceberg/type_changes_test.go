@@ -146,3 +146,63 @@ func TestWarningOfAppendedTable(t *testing.T) {
 		t.Error(a.Warnings())
 	}
 }
+
+// Goal: old values that fit the new type only in part cost two renamed columns, however often they take turns, also after a restart.
+func TestTypesTakeTurns(t *testing.T) {
+	for hint, value := range map[*data.Schema]string{daySchema: `"1970-01-02"`, idSchema: "1"} {
+		for _, mode := range []string{modeUpsert, modeAppend} {
+			w := newWorld(t)
+			w.captured = structOf("id", idSchema, "v", textSchema)
+			a := w.start(keyMode, mode)
+			a.deliver(w.capturedAs(nil, "0", `"first"`))
+			w.captured = structOf("id", idSchema, "v", hint)
+			for _, id := range []string{"1", "2", "3"} {
+				a = a.restart(keyMode, mode, keyTypeChange, "rename")
+				a.deliver(w.capturedAs(nil, id, value), w.capturedAs(nil, id+"0", `"n/a"`))
+			}
+			if text := strings.Trim(value, `"`); mode == modeUpsert {
+				w.expect("id v_1 v_2 v", "0 first null null", "1 null 1 null", "10 null null n/a", "2 null null "+text, "20 null null n/a",
+					"3 null null "+text, "30 null null n/a")
+			} else if rows := w.rows(orders, "after"); a.targets[orders].hasColumn("after_3") || rows[3] != `({"id":2,"v":`+value+`})` {
+				t.Errorf("after has %q", rows)
+			}
+		}
+	}
+}
+
+// Goal: appended change events keep their struct over type changes that do not undo each other.
+func TestSuccessiveTypeChanges(t *testing.T) {
+	w := newWorld(t)
+	for i, s := range []*data.Schema{textSchema, daySchema, idSchema} {
+		w.captured = structOf("id", idSchema, "v", s)
+		a := w.start(keyMode, modeAppend, keyTypeChange, "rename")
+		a.deliver(w.capturedAs(nil, "1", []string{`"a"`, `"1970-01-02"`, "7"}[i]))
+		must(t, a.Close())
+	}
+	w.expect("after_1 after_2 after", "(1 a) null null", "null (1 1) null", "null null (1 7)")
+}
+
+// Goal: an update without a key ends if its two rows need different types. Method: an empty table replaces the column for each.
+func TestRowsOfUpdateDisagree(t *testing.T) {
+	for _, isEmpty := range []bool{false, true} {
+		w, settings := newWorld(t), []string{keyTypeChange, "rename", keyTruncate, "true"}
+		w.captured = structOf("id", idSchema, "v", textSchema)
+		a := w.start(settings...)
+		if a.deliver(w.change("c", "", "", `{"id":1,"v":"n/a"}`)); isEmpty {
+			a.deliver(w.change("t", "", "", ""))
+		}
+		w.captured = structOf("id", idSchema, "v", daySchema)
+		a = a.restart(settings...)
+		update := w.change("u", "", `{"id":1,"v":"n/a"}`, `{"id":1,"v":"2026-01-01"}`)
+		if isEmpty {
+			expectError(t, a.write(update), connect.ErrUnfit, "keep needing different types")
+			a = a.restart(append(settings, keyIDColumns, "id")...)
+		}
+		if a.deliver(update); isEmpty {
+			w.expect("id v", "1 20454")
+		} else {
+			w.expect("v_1 v", "n/a null", "null 2026-01-01")
+			a.expectWarning("lacked a row")
+		}
+	}
+}

@@ -117,8 +117,14 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 		}
 		return fields, nil
 	}
+	wasRetyped := e.retyped
 	merged, err := e.merge(fields[at], needed)
-	switch isRenamed := !r.Plain && hasEarlier(fields, needed); {
+	if err == nil && e.plain && schema != nil && !takes(merged, r, i) && takes(needed, r, i) { // as for text in a date of an envelope's row
+		if _, err = new(evolution).merge(fields[at], needed); err != nil {
+			e.retyped = wasRetyped
+		}
+	}
+	switch isRenamed := hasEarlier(fields, needed); {
 	case err == nil:
 		fields[at] = merged
 	case !isDeclared:
@@ -129,10 +135,14 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 		return nil, err
 	case e.IsUnused != nil && e.IsUnused(fields[at]):
 		fields[at] = needed
-	case isRenamed && fields[at].Type.Kind == iceberg.String:
+	case isRenamed && fields[at].Type.Kind == iceberg.String && !r.Plain:
+	case isRenamed && fields[at].Type.Kind == iceberg.String && fields[at].Doc == "":
+		fields[at].Doc = docMixed
 	default:
-		if isRenamed { // two schemas take turns, and would add a column each time. A string holds the values of both
-			needed = named(primitive(iceberg.String), needed.Name)
+		if isRenamed { // two types take turns, and would add a column each time. A string holds the values of both
+			if needed = named(primitive(iceberg.String), needed.Name); r.Plain {
+				needed.Doc = docMixed
+			}
 		}
 		fields[at].Name, fields[at].Required = freeName(fields, needed.Name), false
 		fields = append(fields, needed)
@@ -183,8 +193,13 @@ func withType(tree any, name string) any {
 // hasEarlier reports whether a column was renamed when it had the type of a field with its name.
 func hasEarlier(fields []iceberg.Field, f iceberg.Field) bool {
 	for n := 1; ; n++ {
-		if at := Index(fields, fmt.Sprintf("%s_%d", f.Name, n)); at < 0 || fields[at].Type.String() == f.Type.String() {
-			return at >= 0
+		at := Index(fields, fmt.Sprintf("%s_%d", f.Name, n))
+		if at < 0 {
+			return false
+		}
+		_, conflict := new(evolution).merge(fields[at], f) // the name of a struct's type does not show its fields
+		if fields[at].Type.String() == f.Type.String() && (conflict == nil || !f.Type.IsNested()) {
+			return true
 		}
 	}
 }

@@ -70,8 +70,9 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 
 func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error) {
 	text, isText := v.Tree.(string)
+	isMixed := n.field.Doc == docMixed
 	switch isJSON := n.isJSON && v.Schema == nil || v.Schema != nil && v.Schema.Name == data.NameJSON; {
-	case isText && (e.isBase64 || e.hasOtherMomentType(iceberg.String, v)):
+	case isText && !isMixed && (e.isBase64 || e.hasOtherMomentType(iceberg.String, v)):
 		return dst, misfit(n, v)
 	case isJSON && e.plain:
 		e.text = data.AppendJSON(e.text[:0], data.Value{Tree: v.Tree})
@@ -86,7 +87,10 @@ func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error
 		}
 		return cell.AppendBytes(dst, text), nil
 	case v.Schema == nil || e.plain && (&evolution{budget: 1}).declared(v.Schema).Type.Kind != iceberg.String:
-		return dst, misfit(n, v)
+		if !isMixed {
+			return dst, misfit(n, v)
+		}
+		e.text = data.AppendText(e.text[:0], data.Value{Tree: v.Tree})
 	default: // a time of day, a huge decimal, or a value from before its column became text in the source
 		if d, ok := variableDecimal(v); ok {
 			v = data.Value{Tree: d}

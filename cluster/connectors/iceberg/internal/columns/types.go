@@ -41,6 +41,8 @@ func NameOf(field string) string {
 const (
 	// docJSON is the Doc of a column whose strings are JSON.
 	docJSON = "JSON"
+	// docMixed is the Doc of a column of strings that takes plain JSON of any type, because its types have taken turns.
+	docMixed = "text of several types"
 	// fieldEmpty is true in the struct for a record whose schema has no fields, since Parquet has no empty struct. Unlike a boolean
 	// column, that can gain fields.
 	fieldEmpty = "ms_empty"
