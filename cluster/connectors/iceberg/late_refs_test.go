@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"strings"
@@ -99,6 +100,7 @@ func TestExpiryWithoutHistory(t *testing.T) {
 	a.outlasts(tagged)
 	a.expectWarning("does not show that no tag was set")
 	a.expectWarning("remove the table's property millstream.expiry;")
+	a.expectWarning("expire meanwhile need the catalog's removal of orphan files")
 	a.removeProperty("millstream.expiry")
 }
 
@@ -121,4 +123,37 @@ func TestExpiryWithoutResponse(t *testing.T) {
 	if _, err := objectstore.GetBytes(t.Context(), w.store, strings.TrimPrefix(second.ManifestList, root), 1<<20); err == nil {
 		t.Error("an expired snapshot keeps its files")
 	}
+}
+
+// Goal: no snapshot expires while the last expiry cannot be checked for a passing reason. Method: the store fails to read metadata files.
+func TestExpiryWaitsForItsCheck(t *testing.T) {
+	w := newWorld(t)
+	a := w.startExternal()
+	w.store.SetHook(func(_ context.Context, operation, key string) error {
+		if operation == "get" && strings.HasSuffix(key, ".metadata.json") {
+			return errors.New("the store is busy")
+		}
+		return nil
+	})
+	a.deliver(w.record(0, "1", `{"n":0}`))
+	a.deliver(w.record(0, "1", `{"n":1}`))
+	w.onCommit = func(apply func() error) error { // another program commits first, so the check has a file to read
+		w.keep(orders, w.tables[orders].Metadata)
+		return apply()
+	}
+	must(t, a.commit())
+	w.onCommit = nil
+	second := w.tables[orders].CurrentSnapshotID
+	a.deliver(w.record(0, "1", `{"n":2}`))
+	must(t, a.commit())
+	if _, kept := w.tables[orders].Snapshot(second); !kept {
+		t.Error("a snapshot has expired")
+	}
+	a.expectWarning("the store is busy")
+	w.store.SetHook(nil)
+	must(t, a.commit())
+	if _, kept := w.tables[orders].Snapshot(second); kept {
+		t.Error("expiry has not resumed")
+	}
+	a.expectWarning("")
 }

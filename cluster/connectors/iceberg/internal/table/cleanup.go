@@ -102,8 +102,8 @@ func (t *Table) expire(ctx context.Context) error {
 	if due = dueSnapshots(before.Metadata, t.env.Retention, t.env.Now()); len(due) == 0 {
 		return nil
 	}
-	change := iceberg.Change{Expired: due}
-	if t.env.External && t.unchecked == nil {
+	change, mayDelete := iceberg.Change{Expired: due}, t.unchecked == nil
+	if t.env.External && mayDelete {
 		change.Properties = map[string]string{expiryProperty: cmp.Or(before.MetadataFile, "unknown")}
 	}
 	now, failure := t.env.Catalog.Commit(ctx, before, change)
@@ -115,7 +115,7 @@ func (t *Table) expire(ctx context.Context) error {
 	if err = t.follow(ctx, now, err); err == nil {
 		err = t.checkExpiry(ctx)
 	}
-	if err = cmp.Or(err, failure); err == nil && t.unchecked == nil {
+	if err = cmp.Or(err, failure); err == nil && mayDelete && t.unchecked == nil {
 		err = t.removeFilesOf(ctx, slices.DeleteFunc(slices.Clone(before.Snapshots), func(s iceberg.Snapshot) bool {
 			_, kept := t.base.Snapshot(s.ID)
 			return kept || !slices.Contains(due, s.ID)

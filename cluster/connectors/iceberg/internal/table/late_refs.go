@@ -33,6 +33,9 @@ const (
 	expiryProperty, checkedProperty = "millstream.expiry", "millstream.checked-expiry"
 )
 
+var errNotLogged = errors.New("the table's metadata-log does not show that no tag was set meanwhile, " +
+	"so raise its property write.metadata.previous-versions-max")
+
 // sparedSnapshot is stored.
 type sparedSnapshot struct {
 	Ref          string `json:"ref"`
@@ -76,7 +79,9 @@ func (t *Table) LostRefs() (all []string) {
 	return all
 }
 
-// checkExpiry spares what the last expiry has taken from a ref, unless that is done. It sets t.unchecked.
+// checkExpiry spares what the last expiry has taken from a ref, unless that is done. After an error no snapshot may expire, since a later
+// check may succeed and would not cover that expiry. If none ever can, it sets t.unchecked instead, and snapshots expire without their
+// files. A file that stays unreadable gets there too, when it leaves the metadata log.
 func (t *Table) checkExpiry(ctx context.Context) error {
 	began := t.base.Properties[expiryProperty]
 	if began == "" || began == t.base.Properties[checkedProperty] || began == t.Properties[checkedProperty] {
@@ -85,8 +90,13 @@ func (t *Table) checkExpiry(ctx context.Context) error {
 	}
 	spared, err := t.findLateRefs(ctx, began)
 	if err != nil {
-		t.unchecked = fmt.Errorf("no file is deleted, because a tag or branch may have been lost while the sink expired snapshots: %w. "+
-			"If you miss none, remove the table's property %s; or set maintenance=false and let the catalog maintain it", err, expiryProperty)
+		doubt := fmt.Errorf("no file is deleted, because a tag or branch may have been lost while the sink expired snapshots: %w. "+
+			"If you miss none, remove the table's property %s; or set maintenance=false and let the catalog maintain it. The files of "+
+			"snapshots that expire meanwhile need the catalog's removal of orphan files", err, expiryProperty)
+		if !errors.Is(err, errNotLogged) {
+			return doubt
+		}
+		t.unchecked = doubt
 		return nil
 	}
 	if len(spared) > 0 {
@@ -106,8 +116,7 @@ func (t *Table) findLateRefs(ctx context.Context, began string) (map[string]stri
 	history := t.base.MetadataLog
 	at := slices.IndexFunc(history, func(e iceberg.MetadataEntry) bool { return e.File == began })
 	if at < 0 {
-		return nil, errors.New("the table's metadata-log does not show that no tag was set meanwhile, " +
-			"so raise its property write.metadata.previous-versions-max")
+		return nil, errNotLogged
 	}
 	after, named := t.base.Metadata, map[int64]sparedSnapshot{}
 	for _, e := range history[at+1:] {

@@ -35,7 +35,12 @@ func (t *Table) Maintain(ctx context.Context) error {
 	if t.base == nil || t.dirty || t.env.Now().Before(t.retryAt) {
 		return nil
 	}
-	err := errors.Join(t.checkExpiry(ctx), t.merge(ctx), t.expire(ctx), t.removeOrphans(ctx))
+	err := t.checkExpiry(ctx)
+	if merging := t.merge(ctx); err != nil {
+		err = errors.Join(err, merging)
+	} else {
+		err = errors.Join(merging, t.expire(ctx), t.removeOrphans(ctx))
+	}
 	if _, unusable := errors.AsType[*Unusable](err); unusable || errors.Is(err, ErrReplaced) || ctx.Err() != nil {
 		return err
 	}
