@@ -7,7 +7,8 @@ package iceberg
 //	a user has set the offsets     at the first record that it gets again; offsets that are set unchanged accept the table as it is
 //	the topic was created again    at once, if it is upserted: nothing will delete the rows of the former topic
 //
-// If compaction or retention has left no record to get again, the task warns of lost tombstones; see FormerEnd.
+// If compaction or retention has left no record to get again, the task warns of lost tombstones; see FormerEnd. The table
+// keeps that offset also after it has passed it, since the task may end before it has stored its warning.
 
 import (
 	"cmp"
@@ -24,11 +25,7 @@ import (
 func offsetKey(p connect.Partition) string { return p.Topic + "/" + strconv.Itoa(int(p.Number)) }
 
 func (t *target) offsetOf(at *progress) table.Offset {
-	o := table.Offset{TopicID: at.topic.ID, Reading: t.sink.readings[at.partition], Next: int64(at.next)}
-	if at.former > at.next {
-		o.Former = int64(at.former)
-	}
-	return o
+	return table.Offset{TopicID: at.topic.ID, Reading: t.sink.readings[at.partition], Next: int64(at.next), Former: int64(at.former)}
 }
 
 // resume converts the stored offsets to the present readings. The next commit stores them together with their warnings.

@@ -47,7 +47,7 @@ type Offset struct {
 	TopicID string `json:"topic"`
 	Reading string `json:"reading"`
 	Next    int64  `json:"next"`
-	Former  int64  `json:"former,omitempty"` // the highest Next of earlier readings, until Next reaches it
+	Former  int64  `json:"former,omitempty"` // the highest Next of earlier readings
 }
 
 // maxWarnings bounds the Ledger.
