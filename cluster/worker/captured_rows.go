@@ -12,33 +12,20 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
-	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// capturedRowAge is how long a description that has a topic is used.
-const capturedRowAge = iceberg.CapturedRowAge
-
 // capturedRow is iceberg.Services.CapturedRow for a sink of that owner.
-func (w *Worker) capturedRow(ctx context.Context, owner definition.Owner, topic string) (*data.Schema, error) {
-	began := w.ports.Now()
+func (w *Worker) capturedRow(ctx context.Context, owner definition.Owner, topic string, after time.Time) (*data.Schema, error) {
 	if err := w.ports.CatchUp(ctx); err != nil { // this node may have a new connector's records before its definition
 		return nil, fmt.Errorf("look for the connectors that write topic %s: %w", topic, err)
 	}
-	row, err := w.describedRow(ctx, owner, topic, began.Add(-capturedRowAge))
-	if row != nil || err != nil {
-		return row, err
-	}
-	return w.describedRow(ctx, owner, topic, began.Add(-time.Nanosecond)) // the table may be newer than the description
-}
-
-func (w *Worker) describedRow(ctx context.Context, owner definition.Owner, topic string, oldest time.Time) (*data.Schema, error) {
 	mayWrite := func(d *defined) bool {
 		return (d.Config["transforms"] != "" || d.prefixes(topic)) && w.mayWrite(d, topic)
 	}
-	all := w.describe(ctx, oldest, mayWrite)
+	all := w.describe(ctx, after, mayWrite)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
@@ -166,7 +167,7 @@ func TestCapturedRow(t *testing.T) {
 		w.create("crm", "class=tables topic.prefix=crm")
 		services := l.start(w)
 		columns := func(topic string) any {
-			row, err := services.CapturedRow(w.ctx, topic)
+			row, err := services.CapturedRow(w.ctx, topic, time.Now())
 			if row == nil {
 				return err
 			}
@@ -176,7 +177,7 @@ func TestCapturedRow(t *testing.T) {
 		w.equal(columns("shop.public.t"), "1")
 		w.equal(l.asked.String(), "shop ")
 		l.wider.Store(true)
-		w.becomes(func() any { return columns("shop.public.t") }, "2")
+		w.equal(columns("shop.public.t"), "2")
 		l.away.Store(true)
 		w.has(columns("crm.public.t"), "connector crm", "the database is away")
 		w.equal(columns("in"), "<nil>")
@@ -278,7 +279,7 @@ func TestCapturedRowOfAnotherUser(t *testing.T) {
 		l.away.Store(true)
 		ann.create("secret", "class=tables topic.prefix=crm")
 		for u, want := range map[world]string{ann: "true true", bob: "false false", boss: "true true"} {
-			text := fmt.Sprint(failed(l.start(u).CapturedRow(w.ctx, "crm.public.t")))
+			text := fmt.Sprint(failed(l.start(u).CapturedRow(w.ctx, "crm.public.t", time.Now())))
 			w.has(text, "cannot read the types")
 			w.equal(fmt.Sprint(strings.Contains(text, "secret"), strings.Contains(text, "the database is away")), want)
 			u.remove("lake", false)

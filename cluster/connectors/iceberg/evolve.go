@@ -14,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
-	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -78,7 +77,6 @@ type hint struct {
 	snapshot      uint64 // one more than the position of the snapshot that the last record was in, or 0
 	row, envelope *data.Schema
 	asked         map[string]bool // the fields without a column that it was fetched for
-	awaited       []string        // those that it has lacked
 }
 
 func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
@@ -172,12 +170,7 @@ func (h *hint) hasNewName(names []string) (found bool) {
 func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch bool) error {
 	h := &e.topic.hint
 	if fetch {
-		schema, err := t.sink.services.CapturedRow(ctx, e.topic.name)
-		if err == nil && t.mayBeOutdated(schema, e, row) {
-			if err = backoff.Sleep(ctx, iceberg.CapturedRowAge); err == nil {
-				schema, err = t.sink.services.CapturedRow(ctx, e.topic.name)
-			}
-		}
+		schema, err := t.sink.services.CapturedRow(ctx, e.topic.name, t.sink.arrived) // an earlier description may be older than the record
 		if err != nil {
 			return waiting("the types of its columns come from its database: %v. To infer them from the records, set schema=infer", err)
 		}
@@ -192,28 +185,6 @@ func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch b
 		row.Schema = h.envelope
 	}
 	return nil
-}
-
-// mayBeOutdated reports whether a description lacks a field that has no column yet. The field may be newer than the description, or may
-// have been dropped, so each is reported once.
-func (t *target) mayBeOutdated(schema *data.Schema, e *edit, row *columns.Row) (outdated bool) {
-	h := &e.topic.hint
-	if schema == nil {
-		return false
-	}
-	members, nameOf := row.Members, columns.NameOf
-	fields, _ := t.Fields()
-	if row.Envelope {
-		after, _ := fieldNamed(fields, "after")
-		members, _ = e.After.Tree.(data.Object)
-		fields, nameOf = after.Type.Fields, strings.Clone
-	}
-	for _, m := range members {
-		if schema.Index(m.Name) < 0 && columns.Index(fields, nameOf(m.Name)) < 0 && !slices.Contains(h.awaited, m.Name) && len(h.awaited) < 100 {
-			h.awaited, outdated = append(h.awaited, m.Name), true
-		}
-	}
-	return outdated
 }
 
 // evolve gives the table the columns that a row needs.

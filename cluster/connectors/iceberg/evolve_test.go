@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -162,19 +162,38 @@ func TestCostlyRecords(t *testing.T) {
 	w.expect("n", "1", "2")
 }
 
+// cacheDescription makes the node keep the present description for as long as the sink accepts it.
+func (a *attempt) cacheDescription() {
+	cached, at := a.w.captured, a.w.now
+	a.services.CapturedRow = func(_ context.Context, _ string, after time.Time) (*data.Schema, error) {
+		if !at.After(after) {
+			cached, at = a.w.captured, a.w.now
+		}
+		return cached, nil
+	}
+}
+
+// Goal: a snapshot shows another kind of timestamp also if the node has described the table a moment before.
+func TestSnapshotAfterDescription(t *testing.T) {
+	w := newWorld(t)
+	w.captured = structOf("id", idSchema, "v", schemaOf(data.TypeInt64, data.NameMicroTimestamp))
+	a := w.start()
+	a.cacheDescription()
+	must(t, a.write(w.capturedAs(nil, "1", `"2026-01-01T10:00:00"`)))
+	w.captured, w.now = structOf("id", idSchema, "v", schemaOf(data.TypeString, data.NameZonedTimestamp)), w.now.Add(time.Millisecond)
+	r := w.change("r", `{"id":1}`, "", `{"id":1,"v":"2026-01-01T09:00:00Z"}`)
+	r.Headers = []record.Header{{Key: origin.Header, Value: []byte("db")}, origin.SnapshotHeader(9, 1)}
+	expectError(t, a.write(r), errWait, "the record needs timestamptz")
+}
+
 // Goal: a column that is newer than the node's description of its table still gets its type.
 func TestOutdatedDescription(t *testing.T) {
-	integration.Slow(t)
-	id := schemaOf(data.TypeInt32, "")
 	for mode, column := range map[string]string{modeUpsert: "day", modeAppend: "after.day"} {
-		w, asked := newWorld(t), 0
+		w := newWorld(t)
+		w.captured = structOf("id", idSchema)
 		a := w.start(keyMode, mode)
-		a.services.CapturedRow = func(context.Context, string) (*data.Schema, error) {
-			if asked++; asked == 1 {
-				return structOf("id", id), nil
-			}
-			return structOf("id", id, "day", schemaOf(data.TypeInt32, data.NameDays)), nil
-		}
+		a.cacheDescription()
+		w.captured = structOf("id", idSchema, "day", daySchema)
 		a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"day":"2026-01-01"}`))
 		if f, _ := fieldNamed(w.tables[orders].Schema().Fields, column); f.Type.String() != "date" {
 			t.Errorf("%s is a %s", column, f.Type)

@@ -37,6 +37,7 @@ type sink struct {
 	env      table.Env
 	router   *router
 	interval time.Duration
+	arrived  time.Time // when the present Write began
 
 	keyReading string
 
@@ -188,6 +189,7 @@ func (s *sink) Remembered(ctx context.Context, records []connect.Record) (histor
 
 // Write rejects records only with Unfit. With Refused, the offsets would move past a change that waits.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	s.arrived = s.task.Now()
 	s.hold(0)
 	defer s.hold(0)
 	for i := range records {

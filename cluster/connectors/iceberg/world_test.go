@@ -149,7 +149,7 @@ func (w *world) open(node string, settings ...string) (*attempt, error) {
 	task.Topic = func(string) (connect.TopicInfo, bool) { return w.info, true }
 	task.Services = &iceberg.Services{
 		Catalog:     func() (iceberg.Catalog, error) { return w, nil },
-		CapturedRow: func(context.Context, string) (*data.Schema, error) { return w.captured, nil },
+		CapturedRow: func(context.Context, string, time.Time) (*data.Schema, error) { return w.captured, nil },
 		OpenIndex: func(wipe bool) (state.StateDB, error) {
 			if wipe {
 				must(w.t, w.states.Wipe(node))

@@ -65,9 +65,6 @@ type Change struct {
 	Expired    []int64 // the snapshots to remove
 }
 
-// CapturedRowAge is how old a result of Services.CapturedRow may be.
-const CapturedRowAge = time.Second
-
 // Services is what a node lends the sink, in connect.Task.Services.
 type Services struct {
 	// Catalog returns the built-in catalog, which reaches only the namespace and the files of this connector. Its error says why the
@@ -84,7 +81,7 @@ type Services struct {
 	// of SQL. Only Write may call it. It may be nil.
 	LeavesOut func(topic string, value []byte) bool
 	// CapturedRow returns the schema of the rows that a connector of this cluster captures into a topic, as its database has them
-	// now, and after that connector's transforms. It returns nil if no connector describes the topic, and an error if one that may
-	// write the topic cannot reach its database. It blocks.
-	CapturedRow func(ctx context.Context, topic string) (*data.Schema, error)
+	// later than a time of the node's clock, and after that connector's transforms. It returns nil if no connector describes the topic,
+	// and an error if one that may write the topic cannot reach its database. It blocks.
+	CapturedRow func(ctx context.Context, topic string, after time.Time) (*data.Schema, error)
 }
