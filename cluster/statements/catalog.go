@@ -53,8 +53,8 @@ type source struct {
 	Inferred  bool   `json:"inferred,omitempty"` // it was declared by its first use
 	View      *view  `json:"view,omitempty"`
 	OwnsTopic bool   `json:"owns_topic,omitempty"` // PostgreSQL's CREATE TABLE has created the topic, so its DROP TABLE deletes it
-	// MadeTopic means that a declaration without KAFKA_TOPIC has created the topic, in any dialect. Release 0.3.0 ignores it.
-	MadeTopic bool `json:"made_topic,omitempty"`
+	// MadeTopic says whether a declaration without KAFKA_TOPIC has created the topic, in any dialect. It is nil if 0.3.0 has stored it.
+	MadeTopic *bool `json:"made_topic,omitempty"`
 
 	Constraints *mutation.Constraints `json:"constraints,omitempty"`
 	Label       label                 `json:"label,omitzero"`

@@ -187,7 +187,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
 			s.Topic)
 	}
-	made := !existedBefore && namesNoTopic(c) || old != nil && old.Topic == s.Topic && old.hasOwnTopic()
+	made := !existedBefore && namesNoTopic(c) || b.keepsOwnTopic(s, old)
 	if err := b.enterDeclared(c, s, old, owns, made && !owns); err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (b *binder) enterDeclared(c *syntax.Create, s sql.Source, old *source, owns
 	if err != nil {
 		return err
 	}
-	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, MadeTopic: made, Constraints: constraints, owner: b.owner})
+	next := b.confirmed(&source{Source: s, Statement: c.Text, OwnsTopic: owns, MadeTopic: &made, Constraints: constraints, owner: b.owner})
 	next.Dropped, next.DroppedKnown = droppedColumns(old, next), b.knowsDropped(old, next)
 	next.DroppedTypes = droppedTypes(old, next)
 	b.define(b.inheritAbsent(b.compared(next), old))

@@ -70,9 +70,9 @@ func (e *Engine) currentOutputs() *outputs {
 	return all
 }
 
-// hasOwnTopic reports whether a declaration has made its topic for itself. Release 0.3.0 has not stored that for the dialect ksql, and
-// there a topic outlasts DROP. So it also counts that the statement would have made the topic, unless its owner could use that to change
-// what the sinks of other users read.
+// hasOwnTopic reports whether a declaration has made its topic for itself. Release 0.3.0 has not stored that for the dialect ksql. For
+// its entries, which are older than any sink that asks, it counts that the statement would have made the topic, unless its owner could
+// use that to change what the sinks of other users read.
 func (s *source) hasOwnTopic() bool {
 	switch {
 	case s.Derived || s.plainView():
@@ -81,8 +81,8 @@ func (s *source) hasOwnTopic() bool {
 		return true
 	case s.ValueFormat == sqlsource.DebeziumFormat: // its reader cannot tell a deletion from a row
 		return false
-	case s.MadeTopic:
-		return true
+	case s.MadeTopic != nil:
+		return *s.MadeTopic
 	case !strings.EqualFold(s.Topic, s.Name) || !s.owner.Super && s.owner != (definition.Owner{}):
 		return false
 	}
@@ -94,4 +94,12 @@ func (s *source) hasOwnTopic() bool {
 		}
 	}
 	return false
+}
+
+// keepsOwnTopic reports whether a declaration follows one that has made its topic, which may be of the last run of a file. old may be nil.
+func (b *binder) keepsOwnTopic(s sql.Source, old *source) bool {
+	if b.before != nil {
+		old = b.before.sources[fold(s.Name)]
+	}
+	return old != nil && old.Topic == s.Topic && old.hasOwnTopic()
 }

@@ -21,16 +21,18 @@ func TestOwnTopics(t *testing.T) {
 		}
 		const create = "CREATE TABLE p (id INT PRIMARY KEY, d DECIMAL(20,2)) WITH (PARTITIONS = 1)"
 		const replace = "CREATE OR REPLACE TABLE p (id INT PRIMARY KEY, d DECIMAL(20,2), b BYTES)"
-		for _, text := range []string{create, "DROP TABLE p; " + create, replace} {
+		for _, text := range []string{create, replace} {
 			w.do(text)
 			check(statements.OwnTopicOf(w.m.SQL(), "p"))
 		}
 		if statements.OutputOf(w.m.SQL(), "p") != nil {
 			t.Error("other sinks read it with its types")
 		}
-		w.do("DROP TABLE p; CREATE STREAM p (d INT)")
-		if statements.OwnTopicOf(w.m.SQL(), "p") != nil {
-			t.Error("a declaration over an existing topic counts")
+		w.do("DROP TABLE p")
+		for _, with := range []string{" WITH (PARTITIONS = 1)", "", " WITH (PARTITIONS = 1)"} {
+			if w.do("CREATE OR REPLACE STREAM p (d INT)" + with); statements.OwnTopicOf(w.m.SQL(), "p") != nil {
+				t.Errorf("a declaration%s over an existing topic counts", with)
+			}
 		}
 		declared, err := statements.DeclarationOf(w.m.SQL(), definition.Owner{}, "p")
 		w.ok(err)
