@@ -162,15 +162,18 @@ func TestWayBackWaitsForUncopiedOffsets(t *testing.T) {
 			here.commit("new", orders, 1)
 			isNamed := func() bool { return strings.Contains(here.problems(), "--topic orders:0 --to-offset 1 ") }
 			clustertest.Await(t, "it is named", isNamed)
-			clustertest.Await(t, "it is copied back", agrees("late"))
+			clustertest.Await(t, "it is kept", func() bool { return strings.Contains(here.problems(), "keeps its earlier offsets") })
+			here.equal("it is copied back", agrees("late")(), false)
 			clustertest.Await(t, "a new group is copied back", agrees("new"))
 			here.commit("new", orders, 3)
 			here.ok(here.Connect().Pause(here.ctx, operator, "old"))
 			clustertest.Await(t, "it is named in a pause", func() bool { return strings.Contains(here.problems(), "paused") && isNamed() })
 			here.ok(here.Connect().Resume(here.ctx, operator, "old"))
 
-			here.commit("late", orders, 0) // further back than it must
+			here.commit("late", orders, 1)
 			clustertest.Await(t, "the warning ends", func() bool { return here.problems() == "[]" })
+			here.commit("late", orders, 3)
+			clustertest.Await(t, "it is copied back", agrees("late"))
 		})
 	}
 }
@@ -196,6 +199,7 @@ func TestEndOfTheWayBackNamesUncopiedGroup(t *testing.T) {
 		return err
 	})
 	here.has(fmt.Sprint(ended.Promoted.Warnings), "group late: ", remedy)
+	there.equal("its offset there", there.fetchOffset("late", "orders"), 1)
 	here.ok(here.Connect().Pause(here.ctx, operator, "old"), here.Connect().Resume(here.ctx, operator, "old"))
 	clustertest.Await(t, "the status names it", func() bool { return strings.Contains(here.problems(), remedy) })
 }

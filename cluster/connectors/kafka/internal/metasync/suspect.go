@@ -225,11 +225,7 @@ func (s *suspect) undecided() issue {
 }
 
 func (s *suspect) restart() string {
-	reset := s.reset()
-	if s.topic.Promotion != nil {
-		reset += " (in the other cluster too, if a way back has copied its offsets there)"
-	}
-	return "stop its consumers, " + reset + ", and start them without a checkpoint of that run"
+	return "stop its consumers, " + s.reset() + ", and start them without a checkpoint of that run"
 }
 
 // reset returns the commands that take the group back to its copies.

@@ -38,8 +38,7 @@ func Unwatched(ctx context.Context, env *site.Env, stage Stage) ([]string, error
 func ReturningGroups(ctx context.Context, env *site.Env, reversed []mirror.Topic) (warnings []string) {
 	w, err := lookOnce(ctx, env, reversed, Idle)
 	for _, line := range limited(w.issues.allLines()) {
-		warnings = append(warnings, line+". The way back may have replaced its offsets in the other cluster, so make that reset there if it "+
-			"moves back")
+		warnings = append(warnings, line+". If it moves back instead, check that it has those offsets in the other cluster")
 	}
 	if err != nil {
 		warnings = append(warnings, err.Error())
@@ -73,4 +72,11 @@ func NeverCopied(stored map[string]connect.Position, group string, p mirror.Part
 	mark := topicMark(p.ID)
 	isKnown := stored[prefixTopic+p.Topic].Note == noteSelected || stored[reviewKey(mark)].Note != ""
 	return isKnown && !slices.Contains(strings.Fields(stored[groupKey(group)].Note), mark)
+}
+
+// MayHaveSkipped reports whether a mirror's source offsets mark a group as a suspect in a partition's topic. Members are about to end the
+// mark of a late copy.
+func MayHaveSkipped(stored map[string]connect.Position, g mirror.Group, p mirror.Partition) bool {
+	marks, mark := strings.Fields(stored[groupKey(g.Name)].Note), topicMark(p.ID)
+	return slices.Contains(marks, earlyPrefix+mark) || slices.Contains(marks, latePrefix+mark) && !g.OnlyMembersCommit
 }

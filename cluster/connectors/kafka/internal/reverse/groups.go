@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/site"
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -71,14 +72,15 @@ type partitionName struct {
 
 // groupOffset is the offset of a group in one partition, on its way back.
 type groupOffset struct {
-	of       *partition
-	key      string
-	metadata string
-	last     *copiedOffset
-	now      copiedOffset
-	ahead    bool // the group has read records that are not copied yet
-	done     bool // now is to be remembered
-	behind   bool
+	of              *partition
+	key             string
+	metadata        string
+	last            *copiedOffset
+	now             copiedOffset
+	ahead           bool // the group has read records that are not copied yet
+	done            bool // now is to be remembered
+	behind          bool
+	suspected, kept bool // see uncopied.go
 }
 
 // returning is a group with offsets to copy back.
@@ -154,6 +156,7 @@ func (s *pass) copySome(ctx context.Context, names []string) error {
 	fetched := fetchOffsets(ctx, s.env.Source, groups)
 	for i, g := range groups {
 		s.holdUncopied(g, fetched[i])
+		keepSuspected(g, fetched[i])
 	}
 	if err := s.store(ctx); err != nil {
 		return err
@@ -199,6 +202,7 @@ func (s *pass) translated(ctx context.Context, g mirror.Group) *returning {
 			continue
 		}
 		o := groupOffset{of: p, key: groupKey(p.Partition, g.Name), metadata: here.Metadata, ahead: here.Offset > p.Next}
+		o.suspected = metasync.MayHaveSkipped(s.marks, g, p.Partition)
 		s.seen[o.key], o.last = true, parseCopied(s.stored[o.key].Note, p.Partition)
 		if err := s.translate(ctx, &o, here.Offset); err != nil {
 			r.warnings, o.behind = append(r.warnings, fmt.Sprintf("the offsets of group %q cannot be copied back: %v", g.Name, err)), true
@@ -229,7 +233,7 @@ func (g *returning) merge(ctx context.Context, env *site.Env, there fetchedOffse
 	var changed []*groupOffset
 	for i := range g.offsets {
 		o := &g.offsets[i]
-		if o.behind = o.behind || there.err != nil; o.behind {
+		if o.behind = o.behind || there.err != nil; o.behind || o.kept {
 			continue
 		}
 		switch decide(o.last, o.now, there.of(o.of)) {

@@ -1,8 +1,10 @@
 package reverse
 
 // A group may first appear in the other cluster after the promotion, and then move here. It has no copied offset, so it begins by
-// auto.offset.reset, and may skip records. Its offsets there are the only evidence, so the way back leaves them until package metasync has
-// stored them. If it has none there, it is new. That is stored before the first commit there, which would otherwise look like evidence.
+// auto.offset.reset, and may skip records. Its offsets there are the only evidence, so the way back waits until package metasync has
+// judged it. If it has none there, it is new. That is stored before the first commit there, which would otherwise look like evidence.
+//
+// While metasync suspects any group of having skipped records, its lower offsets there stay. It would otherwise skip them there too.
 
 import (
 	"fmt"
@@ -32,5 +34,20 @@ func (s *pass) holdUncopied(g *returning, there fetchedOffsets) {
 	if isHeld && isRequest {
 		g.warnings = append(g.warnings, fmt.Sprintf("group %q is not copied back before a task has seen it: resume the mirror if it is "+
 			"paused, and wait up to a minute; after --force, set its offsets in the other cluster yourself", g.name))
+	}
+}
+
+// keepSuspected leaves out the offsets whose first copy would carry a skip to the other cluster. They do not keep the way back from ending.
+func keepSuspected(g *returning, there fetchedOffsets) {
+	isKept := false
+	for i := range g.offsets {
+		o := &g.offsets[i]
+		if original := there.of(o.of).offset; o.suspected && o.last == nil && original != noOffset && (original < o.now.There || o.ahead) {
+			o.kept, isKept = true, true
+		}
+	}
+	if isKept {
+		g.warnings = append(g.warnings, fmt.Sprintf("group %q may have skipped records here, so it keeps its earlier offsets in the other "+
+			"cluster: reset it here to those; if it has skipped nothing, delete it there, and its offsets are copied back", g.name))
 	}
 }
