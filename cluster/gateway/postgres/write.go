@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -66,10 +67,16 @@ func reportsDoubt(parsed syntax.Statement) bool {
 	return false
 }
 
+// isInDoubt reports whether the engine does not know a statement's outcome. It cannot use errorResponse, which prefers the code of an
+// interruption among the causes.
+func isInDoubt(err error) bool {
+	return slices.ContainsFunc(syntax.Errors(err), func(e *syntax.Error) bool { return e.Code == completionUnknown })
+}
+
 // mayHaveTakenEffect is for a statement that has failed after its interruption.
 func (w *pendingWrite) mayHaveTakenEffect(err error) bool {
 	if w.reportsDoubt && !errors.Is(err, fault.Closing) { // a closing node replaces the statement's own error
-		return errorResponse("ERROR", err).Code == completionUnknown
+		return isInDoubt(err)
 	}
 	return w.complete
 }
@@ -91,7 +98,7 @@ func (c *conn) executeWrite(ctx context.Context, w *pendingWrite, run func() (st
 	case err != nil && ctx.Err() != nil && w.mayHaveTakenEffect(err):
 		c.tx.writes++
 		c.warn(warning, "the interrupted statement may have taken effect")
-	case err == nil, errorResponse("ERROR", err).Code == completionUnknown:
+	case err == nil, isInDoubt(err):
 		c.tx.writes++
 	}
 	if err != nil {

@@ -127,6 +127,34 @@ func TestInterruptedWaitHasNoEffect(t *testing.T) {
 	})
 }
 
+// undecided is an engine whose statements last until they are interrupted, and then have an unknown outcome.
+type undecided struct {
+	*statements.Engine
+	wrapsCause bool
+}
+
+func (u undecided) Execute(ctx context.Context, _ statements.Request) ([]statements.Result, error) {
+	<-ctx.Done()
+	err := syntax.Codef("40003", syntax.Pos{}, "the outcome is unknown")
+	if u.wrapsCause {
+		err = errors.Join(err, context.Cause(ctx))
+	}
+	return nil, err
+}
+
+// Goal: an interrupted statement with an unknown outcome warns of that. Method: an engine's error with and without the timeout in it.
+func TestInterruptedCommitWarns(t *testing.T) {
+	withTable(t, func(t *testing.T, w written) {
+		for _, wrapsCause := range []bool{false, true} {
+			c := serve(t, undecided{w.node.SQL(), wrapsCause}, postgres.Options{}).connect()
+			c.ask("SET statement_timeout = '3s'", "SET | I")
+			for _, text := range []string{"UPDATE t SET n = 1", "DELETE FROM t", "INSERT INTO t VALUES ('a', 3) ON CONFLICT DO NOTHING"} {
+				c.ask(text, "WARNING | ERROR 57014 | I")
+			}
+		}
+	})
+}
+
 // Goal: a producer that never pauses starves no statement, and loses no record to one. Method: it writes other keys of all partitions.
 func TestUpdateBesideProducer(t *testing.T) {
 	t.Parallel()
