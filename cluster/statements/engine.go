@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/reconcile"
 	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
@@ -85,7 +86,9 @@ func New(c Config, p Ports) *Engine {
 	e.ctx, e.end = context.WithCancel(context.Background())
 	e.indexes = e.newIndexes()
 	e.writer = atomicwrite.New(p.Port, engineCaller, p.Node)
-	e.inputs = atomicwrite.NewInputs(e.ctx, e.writer, e.runs.Go)
+	e.inputs = atomicwrite.NewInputs(e.ctx, e.writer, e.runs.Go, func(t broker.Topic) bool {
+		return e.stillExists(uncapturedTopic{Topic: t.Name, ID: t.ID})
+	})
 	e.reconciler = e.newReconciler()
 	return e
 }

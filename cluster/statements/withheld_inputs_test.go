@@ -4,11 +4,14 @@ package statements_test
 
 import (
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -90,5 +93,62 @@ func TestSlowInputs(t *testing.T) {
 			w.atOnce(func() { w.equal(inputs.Check(w.ctx, topic), "[<nil>]") })
 			<-time.After(500 * time.Millisecond)
 		}
+	})
+}
+
+// Goal: an old check does not vouch for a transaction that has begun since. Method: it is 9 seconds old, and its backlog is read slowly.
+func TestSlowCheckAfterPauseIsDoubt(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 1))
+		_, topic := w.writerOf("t")
+		port, writer, _ := w.watched("t")
+		port.fetchDelay = 400 * time.Millisecond
+		inputs := w.inputsOf(writer)
+		w.equal(inputs.Check(w.ctx, topic), "[<nil>]")
+		defer w.hold("t", 0)(0)
+		w.do("INSERT INTO t VALUES ('a', 1)")
+		<-time.After(9 * time.Second)
+		w.has(inputs.Check(w.ctx, topic), "still being read")
+	})
+}
+
+// Goal: a failover does not bring an old warning back, and rare readers still learn of a lasting outage. Method: reads a minute apart.
+func TestOldVerdictExpires(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(fmt.Sprintf(racedTable, "t", 2))
+		_, topic := w.writerOf("t")
+		port, writer, _ := w.watched("t")
+		inputs, commitAfter := w.inputsOf(writer), w.hold("t", 0)
+		w.do("INSERT INTO t" + sixRows)
+		<-time.After(2 * time.Second)
+		w.has(inputs.Check(w.ctx, topic), "hides committed")
+		commitAfter(0)
+		port.lacksPartitionOne.Store(true)
+		for _, want := range []string{"[<nil>]", "[a partition has not responded in time]"} {
+			<-time.After(time.Minute)
+			w.equal(inputs.Check(w.ctx, topic), want)
+		}
+	})
+}
+
+// Goal: the checks of deleted topics are not kept. Method: each new topic makes Inputs ask about those that it still has.
+func TestInputsForgetDeletedTopics(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		var checks sync.WaitGroup
+		var asked atomic.Int64
+		w.do(fmt.Sprintf(racedTable, "deleted", 1) + fmt.Sprintf(racedTable, "a", 1) + fmt.Sprintf(racedTable, "b", 1))
+		_, writer, _ := w.watched("a")
+		inputs := atomicwrite.NewInputs(w.ctx, writer, checks.Go, func(topic broker.Topic) bool {
+			if topic.Name == "deleted" {
+				asked.Add(1)
+			}
+			return topic.Name != "deleted"
+		})
+		for _, name := range []string{"deleted", "a", "b"} {
+			_, topic := w.writerOf(name)
+			inputs.Check(w.ctx, topic)
+			checks.Wait()
+		}
+		w.equal(asked.Load(), "1")
 	})
 }

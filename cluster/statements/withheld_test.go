@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/statements/internal/atomicwrite"
@@ -331,7 +332,7 @@ func (w world) inputsOf(writer *atomicwrite.Writer) *atomicwrite.Inputs {
 	ctx, cancel := context.WithCancel(w.ctx)
 	var checks sync.WaitGroup
 	w.t.Cleanup(func() { cancel(); checks.Wait() })
-	return atomicwrite.NewInputs(ctx, writer, checks.Go)
+	return atomicwrite.NewInputs(ctx, writer, checks.Go, func(broker.Topic) bool { return true })
 }
 
 // Goal: one producer's long transaction is no doubt, and few of its records are read. Method: it writes more than a check reads. The

@@ -19,8 +19,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// failoverTime is how long a check waits for a partition.
-const failoverTime = 15 * time.Second
+const (
+	// failoverTime is how long a check waits for a partition.
+	failoverTime = 15 * time.Second
+	// watchedFor is how long after the start of a check a transaction that it has not seen counts as young. Steady readers begin the next
+	// check a little more than a moment later.
+	watchedFor = 2 * moment
+)
 
 var (
 	errNoResponse = errors.New("a partition has not responded in time")
@@ -33,12 +38,14 @@ type Inputs struct {
 	writer *Writer
 	ctx    context.Context
 	spawn  func(func())
+	exists func(broker.Topic) bool
 	checks sync.Map // by topic, the last *inputCheck
 }
 
 // NewInputs returns Inputs whose checks end with ctx. spawn starts a goroutine that the caller waits for after that.
-func NewInputs(ctx context.Context, w *Writer, spawn func(func())) *Inputs {
-	return &Inputs{writer: w, ctx: ctx, spawn: spawn}
+// exists reports whether a topic has not been deleted.
+func NewInputs(ctx context.Context, w *Writer, spawn func(func()), exists func(broker.Topic) bool) *Inputs {
+	return &Inputs{writer: w, ctx: ctx, spawn: spawn, exists: exists}
 }
 
 // inputCheck is one check of a topic.
@@ -50,6 +57,7 @@ type inputCheck struct {
 
 	holders    map[record.Partition]holder
 	holdsUntil time.Time // no transaction is lasting before then
+	ended      time.Time
 }
 
 // holder is the transaction that holds a last stable offset back.
@@ -64,6 +72,15 @@ func (h holder) isLasting() bool { return time.Since(h.start) >= moment }
 func (c *inputCheck) tell(verdict error) { c.verdict.Store(&verdict) }
 
 func (c *inputCheck) hasEnded() bool { return isClosed(c.done) }
+
+// inheritedVerdict is the provisional verdict of the next check. The lack of a response never expires, or else rare readers would take
+// a lasting outage for a new failover each time.
+func (c *inputCheck) inheritedVerdict() error {
+	if verdict := *c.verdict.Load(); time.Since(c.ended) < failoverTime || errors.Is(verdict, errNoResponse) {
+		return verdict
+	}
+	return nil
+}
 
 // Check returns for each topic ErrWithheld if a lasting transaction hides committed records now, and another error if it cannot tell. It
 // blocks for at most listingWait. While no transaction is lasting, it makes requests about once in a moment.
@@ -112,14 +129,26 @@ func (in *Inputs) shared(topic broker.Topic) *inputCheck {
 			return last
 		}
 		c := &inputCheck{topic: topic, began: time.Now(), done: make(chan struct{})}
+		watched := false
 		if c.tell(nil); last != nil && last.topic.ID == topic.ID {
-			c.holders = last.holders
-			c.tell(*last.verdict.Load())
+			c.holders, watched = last.holders, time.Since(last.began) < watchedFor
+			c.tell(last.inheritedVerdict())
 		}
 		if _, has := in.checks.LoadOrStore(topic.Name, c); !has || last != nil && in.checks.CompareAndSwap(topic.Name, last, c) {
-			watched := last != nil && time.Since(last.began) < failoverTime
 			in.spawn(func() { in.run(c, watched) })
+			if !has {
+				in.spawn(in.forgetDeleted)
+			}
 			return c
+		}
+	}
+}
+
+// forgetDeleted runs whenever checks gains a topic, which bounds its size.
+func (in *Inputs) forgetDeleted() {
+	for name, stored := range in.checks.Range {
+		if c := stored.(*inputCheck); c.hasEnded() && !in.exists(c.topic) {
+			in.checks.CompareAndDelete(name, c)
 		}
 	}
 }
@@ -151,6 +180,7 @@ func (in *Inputs) run(c *inputCheck, watched bool) {
 	if err != nil && ctx.Err() != nil {
 		err = errNoResponse
 	}
+	c.ended = time.Now()
 	c.tell(err)
 }
 
