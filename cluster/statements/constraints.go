@@ -1,6 +1,8 @@
 package statements
 
 import (
+	"slices"
+
 	"github.com/millstream-io/millstream/cluster/statements/internal/mutation"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/expr"
@@ -55,9 +57,19 @@ func (r *resolver) target(s sql.Source, at syntax.Pos) (*mutation.Target, error)
 	}
 	t, err := mutation.NewTarget(s, r.constraintsOf(s), env, r.rowScope(), at)
 	if declared := r.draft.sources[fold(s.Name)]; err == nil && declared != nil {
-		t.Dropped = declared.Dropped
+		t.Dropped = slices.DeleteFunc(slices.Clone(declared.Dropped), func(name string) bool { return r.draft.declaresField(s.Topic, name) })
 	}
 	return t, err
+}
+
+// declaresField reports whether any source of a topic has a column, so that its values are still in use.
+func (c *catalog) declaresField(topic, name string) bool {
+	for _, s := range c.sources {
+		if s.Topic == topic && s.hasColumn(name) {
+			return true
+		}
+	}
+	return false
 }
 
 // rowScope is writeScope for the values and constraints of written rows.

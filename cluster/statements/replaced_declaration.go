@@ -318,7 +318,7 @@ func fieldsBeyond(s, other *source) (paths []string) {
 
 // clearingAdvice spares a topic that was not created for the table, since the values may be those of another producer.
 func clearingAdvice(s *source, columns []string) string {
-	if !s.updatable() || !s.OwnsTopic {
+	if !s.updatable() || !s.hasOwnTopic() {
 		return "give the new column another name"
 	}
 	var assignments []string
@@ -365,7 +365,7 @@ func renameWarning(old, next *source) string {
 	}
 	advice := "declare the former name again, and give the new one in a view"
 	if next.updatable() {
-		advice = "declare both, run UPDATE " + next.nameInStatement() + " SET new = old, and then leave the old one out"
+		advice = "declare both, run UPDATE " + next.nameInStatement() + " SET new = old before any other write, and then leave the old one out"
 	}
 	return "existing rows of " + next.called() + " have NULL for " + quotedNames(added) + " unless their records have such a field, and not " +
 		"the values of " + quotedNames(dropped) + "; to rename a column, " + advice

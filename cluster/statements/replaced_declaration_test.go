@@ -59,7 +59,7 @@ func TestReplacedColumnsWarn(t *testing.T) {
 		}
 		replace("old int")
 		w.do(inPostgres + "INSERT INTO t VALUES (1, -1), (2, NULL), (3, 3)")
-		w.has(replace("x int").Notes, "have NULL for x", "not the values of", "UPDATE t SET new = old")
+		w.has(replace("x int").Notes, "have NULL for x", "not the values of", "UPDATE t SET new = old before any other write")
 		w.has(replace("old int, x int").Notes, "show them again")
 		w.do(inPostgres + "UPDATE t SET x = old")
 		w.equal(replace("x int").Notes, "[]")
@@ -328,17 +328,19 @@ func TestAddedKeyKeepsMicroseconds(t *testing.T) {
 func TestUnrecordedColumnsGetNotice(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		const notice = "which is not recorded"
+		topics := map[string]string{"adopted": ", KAFKA_TOPIC = 'theirs'"}
 		declare := func(name, columns string) string {
-			return "CREATE OR REPLACE TABLE " + name + " (id INT PRIMARY KEY, a INT" + columns + ") WITH (PARTITIONS = 1);"
+			return "CREATE OR REPLACE TABLE " + name + " (id INT PRIMARY KEY, a INT" + columns + ") WITH (PARTITIONS = 1" + topics[name] + ");"
 		}
 		for _, name := range []string{"earlier", "adopted", "recorded"} {
 			w.do(declare(name, ", b INT") + "INSERT INTO " + name + " VALUES (1, 2, 3);" + declare(name, ""))
 		}
 		w.ok(statements.ForgetDropped(w.ctx, w.m.SQL(), "earlier"))
 		w.do("DROP TABLE adopted;" + declare("adopted", ""))
-		for _, name := range []string{"earlier", "adopted"} {
+		// The values in an adopted topic may be a producer's.
+		for name, advice := range map[string]string{"earlier": "UPDATE earlier SET b = DEFAULT", "adopted": "give the new column another name"} {
 			w.equal(w.do(declare(name, "")).Notes, "[]")
-			w.has(w.do(declare(name, ", b INT")).Notes, notice, "give the new column another name") // the values may be a producer's
+			w.has(w.do(declare(name, ", b INT")).Notes, notice, advice)
 		}
 		w.do(inPostgres + "CREATE TABLE owned (id INT PRIMARY KEY, a INT, b INT); INSERT INTO owned VALUES (1, 2, 3)")
 		w.do(inPostgres + "CREATE OR REPLACE TABLE owned (id INT PRIMARY KEY, a INT)")
@@ -414,5 +416,33 @@ func TestOneUpdateForSeveralConstraints(t *testing.T) {
 		w.has(replaced.Notes, "one UPDATE must set all columns")
 		w.do(inPostgres + "UPDATE t SET c = 0, e = DEFAULT")
 		w.rows("SELECT * FROM t", "[1,0,7]")
+	})
+}
+
+// Goal: UPDATE does not erase a dropped column that another table of the topic still has. Method: it is rejected until that has dropped
+// the column too.
+func TestUpdateKeepsColumnOfOtherTable(t *testing.T) {
+	withMember(t, cluster.Config{Schemas: languages.All(), SQL: &statements.Config{Formats: schemaformat.All}}, func(w world) {
+		declare := func(name, more string) string {
+			return "CREATE OR REPLACE TABLE " + name + " (id INT PRIMARY KEY, n INT" + more +
+				") WITH (KAFKA_TOPIC = 'shared', PARTITIONS = 1, VALUE_FORMAT = 'AVRO');"
+		}
+		w.do(declare("a", ", secret INT") + declare("b", ", secret INT") + "INSERT INTO a VALUES (1, 2, 3);" + declare("a", ""))
+		w.rejects("UPDATE a SET n = 1", "0A000", "that the columns do not hold")
+		w.rows("SELECT n, secret FROM b", "[2,3]")
+		w.do(declare("b", "") + "UPDATE a SET n = 1")
+		w.rows("SELECT n FROM b", "[1]")
+	})
+}
+
+// Goal: a table that has made its topic in the dialect ksql is told how to clear a column that returns. Method: the advice is followed.
+func TestReturnedColumnOfKsqlTableIsCleared(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		declare := func(more string) string {
+			return "CREATE OR REPLACE TABLE t (id INT PRIMARY KEY, a INT" + more + ") WITH (PARTITIONS = 1);"
+		}
+		w.do(declare(", b INT") + "INSERT INTO t VALUES (1, 2, 3);" + declare(""))
+		w.do(w.advised(w.do(declare(", b INT")), "UPDATE"))
+		w.rows("SELECT a, b FROM t", "[2,null]")
 	})
 }

@@ -31,7 +31,7 @@ const (
 // so they must run within expr.Interruptible. Their errors are *syntax.Error.
 type Target struct {
 	source.Source
-	Dropped []string // the columns that earlier declarations had, whose values a changed row may lose
+	Dropped []string // the columns that only earlier declarations had, whose values a changed row may lose
 
 	env   source.Env
 	scope expr.Scope

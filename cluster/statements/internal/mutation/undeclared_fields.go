@@ -6,7 +6,7 @@ package mutation
 //   - A JSON object keeps the text of all members but those of the assigned columns.
 //   - The formats without names have nothing that a reader does not see, and are written anew.
 //   - So is a record with a schema of which the columns hold everything, such as the one from before a column was added or
-//     widened. It loses only the fields of the columns that the table has dropped.
+//     widened. It loses only the fields of the columns that the table has dropped, and that no other source of its topic has.
 //   - Any other record is refused.
 //
 // Example: SET n = 2 makes {"id":1,"N":1,"note":"x"} into {"id":1,"note":"x","n":2}.
