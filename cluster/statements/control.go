@@ -59,10 +59,7 @@ func (b *binder) control(c *syntax.Control) error {
 			break
 		}
 		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
-			b.draft.update(b.draft.queries[q.App], func(q *query) {
-				b.engine.dismissFailure(q)
-				q.Trimmed, q.Replayed, q.Inexact, q.TableIDs = nil, false, "", b.engine.tableIDs(q)
-			})
+			b.draft.update(b.draft.queries[q.App], b.engine.dismissWarnings)
 		}
 	}
 	ids, verb := strings.Join(b.ids(queries), ", "), strings.ToLower(c.Verb)

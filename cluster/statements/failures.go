@@ -144,27 +144,15 @@ func failureOf(q *query, h *hosted) string {
 	return q.Failed
 }
 
-// withMisreadings adds the doubtful times of a query's records to another warning, which may be "". They must neither hide that nor be
-// hidden, because one RESUME ends both. h may be nil.
-func withMisreadings(warning string, q *query, h *hosted) string {
+// misreadingsOf describes the doubtful times of a query's records, or returns "". h may be nil.
+func misreadingsOf(q *query, h *hosted) string {
 	texts := slices.Clip(q.Misread)
 	if h != nil {
 		for slot, text := range h.failures.unsaved.Range {
 			if slot != "" {
-				texts = append(texts, text.(string))
+				texts = withNew(texts, text.(string))
 			}
 		}
 	}
-	all := warning
-	for _, text := range texts {
-		if all == "" {
-			all = text
-		} else if !strings.Contains(all, text) {
-			all += "; also, " + text
-		}
-	}
-	if warning == "" && all != "" {
-		return all + "; " + q.misreadingRemedy()
-	}
-	return all
+	return joinWarnings(texts...)
 }

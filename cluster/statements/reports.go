@@ -182,10 +182,11 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])
-		r.State, r.Why = b.engine.withRebuild(q, r.State, cmp.Or(r.Why, b.hideConnectors(b.engine.lastingWarning(q, h))))
+		r.State, r.Why = b.engine.withRebuild(q, r.State, cmp.Or(r.Why, b.hideConnectors(b.engine.deadLetterWarning(q, h))))
 		if topic := b.engine.lostTopic(q); topic != "" {
 			r.State, r.Why = Failing, "topic "+topic+" was deleted, so the view has wrong rows; create the view again"
 		}
+		r.Why = joinWarnings(r.Why, b.hideConnectors(b.engine.resumableWarnings(q, h, r.Why)))
 		r.Why, r.Degraded = b.withShadows(b.withUpstream(ctx, found, r.Why, q.topics()), q), apps[q.App].Degraded
 		r.Why = b.withLeft(ctx, r.Why, q)
 		if !b.owns(q.owner) {

@@ -101,7 +101,7 @@ func (e *Engine) problems(ctx context.Context, l *lineage, topics ...string) (al
 			all = append(all, l.of.declarationProblems(q.Reads...)...)
 			h := e.hosting(q)
 			if p := e.rebuildProblem(l, q); p.what != "" {
-				all = append(all, p)
+				all = append(all, e.withResumable(p, q, h))
 			} else if p := e.queryProblem(q, h, e.recent(h)); p.what != "" {
 				all = append(all, p)
 			}
@@ -304,7 +304,8 @@ func StaleQueries(ctx context.Context, e *Engine) (ids []string) {
 	}
 	l := e.lineage(nil)
 	for _, q := range l.of.live(anyQuery) {
-		_, why := e.withRebuild(q, Running, e.lastingWarning(q, e.hosting(q)))
+		h := e.hosting(q)
+		_, why := e.withRebuild(q, Running, joinWarnings(e.deadLetterWarning(q, h), e.resumableWarnings(q, h, "")))
 		if ctx.Err() == nil && (why != "" || len(e.problems(ctx, l, q.topics()...)) > 0) {
 			ids = append(ids, q.ID)
 		}

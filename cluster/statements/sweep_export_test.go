@@ -92,3 +92,14 @@ func SetCaveats(ctx context.Context, e *Engine, text string) error {
 		return nil
 	})
 }
+
+// SetResumableWarnings gives the query of a result each warning that RESUME ends. topic is that of a table which it reads.
+func SetResumableWarnings(ctx context.Context, e *Engine, name, topic string) error {
+	return e.change(ctx, func(draft *catalog) error {
+		draft.update(draft.producerOf(name), func(q *query) {
+			q.Failed, q.Misread, q.Inexact, q.Replayed = "a failure", []string{"a doubtful date"}, "an inexact start", true
+			q.Trimmed, q.TableIDs = []string{topic}, map[string]record.TopicID{topic: {0: 1}}
+		})
+		return nil
+	})
+}

@@ -138,12 +138,6 @@ func (e *Engine) withRebuild(q *query, state, why string) (string, string) {
 	for _, p := range l.of.declarationProblems(q.Reads...) {
 		why += "; the declaration of " + p.declaration.called() + " " + p.what
 	}
-	if q.Inexact != "" {
-		why += "; it " + resumedInexactly + " (" + q.inexactRemedy() + ")"
-	}
-	if q.Replayed {
-		why += "; it " + joinedReplay + " (" + q.replayRemedy() + ")"
-	}
 	if q.Caveat != "" {
 		why += "; it was built again, and " + q.Caveat
 	}

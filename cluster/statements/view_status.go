@@ -131,21 +131,8 @@ func (e *Engine) checkDeadLetters(h *hosted) {
 	}
 }
 
-// lastingWarning describes a query's failed expression or its dead letters, or returns "". h may be nil.
-func (e *Engine) lastingWarning(q *query, h *hosted) string {
-	return withMisreadings(e.lastingFault(q, h), q, h)
-}
-
-func (e *Engine) lastingFault(q *query, h *hosted) string {
-	if failure := failureOf(q, h); failure != "" {
-		return failure + "; " + e.failureRemedy(q)
-	}
-	if why := e.recreatedTable(q); why != "" {
-		return "it " + keepsDeletedRows + ": " + why
-	}
-	if q.Trimmed != nil {
-		return "it " + lacksRecords + ": " + e.trimRemedy(q)
-	}
+// deadLetterWarning describes a query's dead letters, or returns "". h may be nil.
+func (e *Engine) deadLetterWarning(q *query, h *hosted) string {
 	if h != nil {
 		if e.checkDeadLetters(h); h.deadLetters.Load() && !e.recent(h).Degraded.Any() { // that is reported by itself
 			return "it has skipped records: " + e.deadLetterRemedy(q, h)
@@ -195,7 +182,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	case failure != "":
 		p.what, p.detail = "has written NULL for an expression that failed", failure+"; "+e.failureRemedy(q)
 		if !strings.HasPrefix(p.detail, "the expression at") { // see onFailure
-			p.what = "may have misread a record"
+			p.what = mayHaveMisread
 		}
 	case e.unorderedTopic(q) != "":
 		p.what = "cannot order the keys that added partitions have moved in topic " + e.unorderedTopic(q) + "; drop it, and create it again"
@@ -212,10 +199,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	case h != nil && h.plan != nil && h.plan.misreading != "":
 		p.what, p.detail = "has a constant that may be misread; correct it with CREATE OR REPLACE", h.plan.misreading
 	}
-	if all := withMisreadings(p.detail, q, h); all != p.detail {
-		p.what, p.detail = cmp.Or(p.what, "may have misread a record"), all
-	}
-	return p
+	return e.withResumable(p, q, h)
 }
 
 // topicIDs identifies the topics of a materialized view, and returns nil for any other query.
