@@ -78,5 +78,9 @@ func NeverCopied(stored map[string]connect.Position, group string, p mirror.Part
 // mark of a late copy.
 func MayHaveSkipped(stored map[string]connect.Position, g mirror.Group, p mirror.Partition) bool {
 	marks, mark := strings.Fields(stored[groupKey(g.Name)].Note), topicMark(p.ID)
-	return slices.Contains(marks, earlyPrefix+mark) || slices.Contains(marks, latePrefix+mark) && !g.OnlyMembersCommit
+	if !slices.Contains(marks, latePrefix+mark) {
+		return slices.Contains(marks, earlyPrefix+mark)
+	}
+	membersContinue := g.OnlyMembersCommit && !strings.Contains(stored[copiesKey(mark, g.Name)].Note, noteSimple)
+	return !membersContinue || slices.Contains(marks, earlyPrefix+mark)
 }

@@ -8,6 +8,7 @@ package reverse
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -39,15 +40,20 @@ func (s *pass) holdUncopied(g *returning, there fetchedOffsets) {
 
 // keepSuspected leaves out the offsets whose first copy would carry a skip to the other cluster. They do not keep the way back from ending.
 func keepSuspected(g *returning, there fetchedOffsets) {
-	isKept := false
+	const offsetsInWarning = 16
+	var kept []string
 	for i := range g.offsets {
 		o := &g.offsets[i]
-		if original := there.of(o.of).offset; o.suspected && o.last == nil && original != noOffset && (original < o.now.There || o.ahead) {
-			o.kept, isKept = true, true
+		if o.kept = o.suspected && o.last == nil && there.err == nil && (there.of(o.of).offset < o.now.There || o.ahead); o.kept {
+			kept = append(kept, fmt.Sprintf("%s:%d=%d", o.of.Topic, o.of.Number, o.now.There))
 		}
 	}
-	if isKept {
+	if more := len(kept) - offsetsInWarning; more > 0 {
+		kept = append(kept[:offsetsInWarning], fmt.Sprintf("and %d more", more))
+	}
+	if len(kept) > 0 {
 		g.warnings = append(g.warnings, fmt.Sprintf("group %q may have skipped records here, so it keeps its earlier offsets in the other "+
-			"cluster: reset it here to those; if it has skipped nothing, delete it there, and its offsets are copied back", g.name))
+			"cluster, and would continue at those if it moved back: stop it, and reset it here to those offsets; or, if it has skipped "+
+			"nothing, set its offsets there to %s. Wait for a refresh before you start it", g.name, strings.Join(kept, ", ")))
 	}
 }
