@@ -42,18 +42,30 @@ func (s *pass) holdUncopied(g *returning, there fetchedOffsets) {
 func keepSuspected(g *returning, there fetchedOffsets) {
 	const offsetsInWarning = 16
 	var kept []string
+	lacksSome := false
 	for i := range g.offsets {
 		o := &g.offsets[i]
-		if o.kept = o.suspected && o.last == nil && there.err == nil && (there.of(o.of).offset < o.now.There || o.ahead); o.kept {
-			kept = append(kept, fmt.Sprintf("%s:%d=%d", o.of.Topic, o.of.Number, o.now.There))
+		original := there.of(o.of).offset
+		if o.kept = o.suspected && o.last == nil && there.err == nil && (original < o.now.There || o.ahead); !o.kept {
+			continue
 		}
+		offset := fmt.Sprint(o.now.There)
+		if o.behind || o.ahead { // it has no exact translation yet
+			offset = "(not known yet)"
+		}
+		kept, lacksSome = append(kept, fmt.Sprintf("%s:%d=%s", o.of.Topic, o.of.Number, offset)), lacksSome || original == noOffset
+	}
+	if len(kept) == 0 {
+		return
 	}
 	if more := len(kept) - offsetsInWarning; more > 0 {
 		kept = append(kept[:offsetsInWarning], fmt.Sprintf("and %d more", more))
 	}
-	if len(kept) > 0 {
-		g.warnings = append(g.warnings, fmt.Sprintf("group %q may have skipped records here, so it keeps its earlier offsets in the other "+
-			"cluster, and would continue at those if it moved back: stop it, and reset it here to those offsets; or, if it has skipped "+
-			"nothing, set its offsets there to %s. Wait for a refresh before you start it", g.name, strings.Join(kept, ", ")))
+	ifBack := "would continue at those if it moved back"
+	if lacksSome {
+		ifBack = "has none in some partitions, where it would begin by auto.offset.reset if it moved back"
 	}
+	g.warnings = append(g.warnings, fmt.Sprintf("group %q may have skipped records here, so it keeps its earlier offsets in the other "+
+		"cluster, and %s: stop it, and reset it here to its earlier offsets; or, if it has skipped nothing, set its offsets there to %s. "+
+		"Wait for a refresh before you start it", g.name, ifBack, strings.Join(kept, ", ")))
 }
