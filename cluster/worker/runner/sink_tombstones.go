@@ -247,13 +247,14 @@ func RebuildAdvice(plugin, connector string, topics ...string) string {
 
 func (k *sink) tombstoneWarnings() (all []string) {
 	for _, p := range k.parts {
-		switch name := p.topic.Name; {
-		case p.hasReturned:
+		name := p.topic.Name
+		if p.hasReturned {
 			all = append(all, fmt.Sprintf("topic %s has got more partitions, and tombstones have expired before the sink read them, so the "+
 				"target may have deleted rows that another partition still has, also after a rebuild: set delete.retention.ms to %d on the "+
 				"topic, and delete such rows again. Then stop the sink, and set its offsets of the topic unchanged, which ends this warning",
 				name, sqlsource.LastingTombstonesMs))
-		case p.lacksDeletes:
+		}
+		if p.lacksDeletes { // also beside that one, since setting the offsets ends both
 			all = append(all, fmt.Sprintf("retention or compaction may have removed tombstones of topic %s before the sink read them, so the "+
 				"target may keep deleted rows: raise delete.retention.ms or retention.ms, %s. To accept the target as it is, set those offsets "+
 				"unchanged instead", name, RebuildAdvice(k.Plugin.Name, k.name, name)))
