@@ -96,3 +96,22 @@ func TestDeletionOfUnreadableValues(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a key with only an unreadable value does not change which other rows a DELETE removes. Method: it is the greatest key, and each
+// statement reads the table a second time. RETURNING leaves it out too.
+func TestUnreadableKeyIsHiddenFromSubqueries(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(inPostgres + "CREATE TABLE t (k text PRIMARY KEY, v int)")
+		w.produce(client.Record{Topic: "t", Key: []byte("z"), Value: []byte("junk")})
+		for _, text := range []string{
+			"DELETE FROM t WHERE k < (SELECT max(k) FROM t)",
+			"DELETE FROM t USING t AS u WHERE t.k < u.k",
+			"WITH m AS (SELECT max(k) AS top FROM t) DELETE FROM t USING m WHERE k < top",
+			"DELETE FROM t WHERE k <> 'b' RETURNING k",
+		} {
+			w.do(inPostgres + "INSERT INTO t VALUES ('a', 1), ('b', 2)")
+			w.has(w.do(inPostgres+text).Notes, "unreadable")
+			w.rows("SELECT * FROM t WHERE k IN ('a', 'b')", `["b",2]`)
+		}
+	})
+}

@@ -49,6 +49,9 @@ type Statement struct {
 
 	target *Target
 	plans  *bind.Write
+	// findsUnreadable lets the plan of a DELETE see keys whose value is unreadable. Only the scan for the rows to delete may: in a
+	// subquery or USING, such a key would change which other rows are deleted.
+	findsUnreadable bool
 }
 
 // Inserted is a complete row with its record.
@@ -92,7 +95,28 @@ func NewStatement(kind Kind, t *Target, w *bind.Write) (s *Statement, err error)
 			*p, err = rewrite.ForBatch(*p, t.scope)
 		}
 	}
-	return &Statement{Kind: kind, target: t, plans: w}, err
+	s = &Statement{Kind: kind, target: t, plans: w}
+	s.findsUnreadable = err == nil && kind == Delete && w.Returning == nil && t.scansIn(w.Rows.Root, map[*rel.Node]int{}) == 1
+	return s, err
+}
+
+// scansIn counts the scans of the table in a node and its subplans, up to 2. Unlike with rel.Walk, each use of a shared node counts.
+func (t *Target) scansIn(n *rel.Node, known map[*rel.Node]int) int {
+	count, ok := known[n]
+	if ok {
+		return count
+	}
+	if s, is := n.Op.(*rel.Scan); is && s.Source.Name == t.Name {
+		count++
+	}
+	for _, s := range rel.Subplans(n) {
+		count += t.scansIn(s.Root, known)
+	}
+	for _, input := range n.Inputs {
+		count += t.scansIn(input, known)
+	}
+	known[n] = min(count, 2)
+	return known[n]
 }
 
 func (t *Target) takes(columns []int, values []row.Column) error {
@@ -183,7 +207,7 @@ func (s planScanner) Scan(ctx context.Context, r batch.Request, emit func(row.Ro
 		if err := s.BeforeScan(r.Source); err != nil {
 			return err
 		}
-		if s.noteRead(r); s.deletesByKey(r) {
+		if s.noteRead(r); s.findsUnreadable && s.deletesByKey(r) {
 			return s.Reader.ScanKeys(ctx, r, func(key row.Row, _ record.Partition, _ *record.Record) error { return emit(key) })
 		}
 		return s.Reader.Scan(ctx, r, emit)
