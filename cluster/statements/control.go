@@ -59,7 +59,7 @@ func (b *binder) control(c *syntax.Control) error {
 			break
 		}
 		if c.Verb == "RESUME" && !c.All && q.Paused == "" {
-			b.draft.update(b.draft.queries[q.App], b.engine.dismissWarnings)
+			b.acceptWarnings(b.draft.queries[q.App])
 		}
 	}
 	ids, verb := strings.Join(b.ids(queries), ", "), strings.ToLower(c.Verb)

@@ -12,7 +12,10 @@ const mayHaveMisread = "may have misread a record"
 
 // resumableWarnings describes all that dismissWarnings clears, except what the text named already has. h may be nil.
 func (e *Engine) resumableWarnings(q *query, h *hosted, named string) string {
-	var all []string
+	return joinWarnings(e.eachResumableWarning(q, h, named)...)
+}
+
+func (e *Engine) eachResumableWarning(q *query, h *hosted, named string) (all []string) {
 	add := func(introduction, detail string) {
 		if !strings.Contains(named, detail) {
 			all = withNew(all, introduction+detail)
@@ -38,7 +41,15 @@ func (e *Engine) resumableWarnings(q *query, h *hosted, named string) string {
 	if texts := misreadingsOf(q, h); texts != "" {
 		add("", texts+"; "+q.misreadingRemedy())
 	}
-	return joinWarnings(all...)
+	return all
+}
+
+// acceptWarnings also returns the warnings as notices, since one may have arisen after the user's last read.
+func (b *binder) acceptWarnings(q *query) {
+	for _, text := range b.engine.eachResumableWarning(q, b.engine.hosting(q), "") {
+		b.remark("this accepts a warning of query %s: %s", q.ID, b.hideConnectors(text))
+	}
+	b.draft.update(q, b.engine.dismissWarnings)
 }
 
 // dismissWarnings is for a RESUME of a running query by its name.

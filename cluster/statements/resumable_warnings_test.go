@@ -12,7 +12,7 @@ import (
 )
 
 // Goal: RESUME accepts no warning that was hidden. Method: a query has all of them, and readers and SHOW QUERIES must name each once, also
-// beside another status.
+// beside another status. So must the RESUME that accepts them.
 func TestResumeEndsOnlyShownWarnings(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do(inPostgres + "CREATE TABLE t (id int PRIMARY KEY, n int); CREATE MATERIALIZED VIEW v AS SELECT * FROM t; FLUSH")
@@ -33,9 +33,13 @@ func TestResumeEndsOnlyShownWarnings(t *testing.T) {
 		shown(1)
 		w.do("PAUSE v")
 		shown(1)
-		w.do("RESUME v")
+		w.equal(w.do("RESUME v").Notes, "[]")
 		shown(1)
-		w.do("RESUME v")
+		accepted := w.do("RESUME v").Notes
+		w.equal(len(accepted), "6")
+		w.has(accepted, "this accepts a warning", "a failure", "a doubtful date", "an inexact start", "may have joined rows",
+			"had lost its oldest records", "was deleted or restored")
 		shown(0)
+		w.equal(w.do("RESUME v").Notes, "[]")
 	})
 }
