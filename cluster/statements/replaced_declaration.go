@@ -44,12 +44,12 @@ func (b *binder) warnOfExistingRows(old, next *source) {
 	if ofValues != "" && b.corrects(old.Source, next.Source, b.readsValues) {
 		ofValues = ""
 	}
-	notices := []string{unrecordedNotice(old, next), fieldsNotice(old, next)}
+	notices := []string{b.unrecordedNotice(old, next), fieldsNotice(old, next)}
 	if old.Inferred && ofValues != "" { // its types were only a guess, which users correct all the time
 		notices, ofValues = append(notices, ofValues), ""
 	}
 	warnings := []string{
-		ofKey, ofValues, renameWarning(old, next), returnedWarning(old, next), retypedWarning(old, next), unfilledWarning(old, next),
+		ofKey, ofValues, renameWarning(old, next), b.returnedWarning(old, next), retypedWarning(old, next), unfilledWarning(old, next),
 		unverifiedWarning(old, next),
 	}
 	if cmp.Or(warnings...)+cmp.Or(notices...) == "" || b.isEmpty(next.Topic) {
@@ -263,23 +263,23 @@ func addedColumns(old, next *source) (returned, others []string) {
 }
 
 // returnedWarning is for columns that were dropped and are declared again. In PostgreSQL they would start without values.
-func returnedWarning(old, next *source) string {
+func (b *binder) returnedWarning(old, next *source) string {
 	names, _ := addedColumns(old, next)
 	if len(names) == 0 {
 		return ""
 	}
 	return "the records of " + next.called() + " have kept their values of " + quotedNames(names) + ", which an earlier declaration has " +
-		"dropped, so existing rows show them again; to start without them, " + clearingAdvice(next, names)
+		"dropped, so existing rows show them again; to start without them, " + b.draft.clearingAdvice(next, names)
 }
 
 // unrecordedNotice is for the other new columns, if the records may be older than the list of dropped ones.
-func unrecordedNotice(old, next *source) string {
+func (b *binder) unrecordedNotice(old, next *source) string {
 	_, names := addedColumns(old, next)
 	if len(names) == 0 || old.DroppedKnown {
 		return ""
 	}
 	return "if an earlier declaration of " + next.called() + " had " + quotedNames(names) + ", which is not recorded, existing rows show " +
-		"those values again; to start without them, " + clearingAdvice(next, names)
+		"those values again; to start without them, " + b.draft.clearingAdvice(next, names)
 }
 
 // fieldsNotice is unrecordedNotice for the new fields of a STRUCT.
@@ -316,9 +316,14 @@ func fieldsBeyond(s, other *source) (paths []string) {
 	return paths
 }
 
-// clearingAdvice spares a topic that was not created for the table, since the values may be those of another producer.
-func clearingAdvice(s *source, columns []string) string {
-	if !s.updatable() || !s.hasOwnTopic() {
+// clearingAdvice spares a topic that was not created for the table, since the values may be those of another producer. It also
+// spares the columns that another source of the topic declares.
+func (c *catalog) clearingAdvice(s *source, columns []string) string {
+	isShared := false
+	for _, other := range c.sources {
+		isShared = isShared || other.Topic == s.Topic && fold(other.Name) != fold(s.Name) && slices.ContainsFunc(columns, other.hasColumn)
+	}
+	if !s.updatable() || !s.hasOwnTopic() || isShared {
 		return "give the new column another name"
 	}
 	var assignments []string

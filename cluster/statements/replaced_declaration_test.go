@@ -429,6 +429,7 @@ func TestUpdateKeepsColumnOfOtherTable(t *testing.T) {
 		}
 		w.do(declare("a", ", secret INT") + declare("b", ", secret INT") + "INSERT INTO a VALUES (1, 2, 3);" + declare("a", ""))
 		w.rejects("UPDATE a SET n = 1", "0A000", "that the columns do not hold")
+		w.rejects("UPDATE a SET n = 1", "0A000", "INSERT, which loses those fields")
 		w.rows("SELECT n, secret FROM b", "[2,3]")
 		w.do(declare("b", "") + "UPDATE a SET n = 1")
 		w.rows("SELECT n FROM b", "[1]")
@@ -444,5 +445,18 @@ func TestReturnedColumnOfKsqlTableIsCleared(t *testing.T) {
 		w.do(declare(", b INT") + "INSERT INTO t VALUES (1, 2, 3);" + declare(""))
 		w.do(w.advised(w.do(declare(", b INT")), "UPDATE"))
 		w.rows("SELECT a, b FROM t", "[2,null]")
+	})
+}
+
+// Goal: nobody is told to clear a column that another source of the topic reads. Method: a stream declares the column that returns.
+func TestReturnedColumnOfOtherSourceIsNotCleared(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		declare := func(more string) string {
+			return inPostgres + "CREATE OR REPLACE TABLE t (id int PRIMARY KEY, a int" + more + ");"
+		}
+		w.do(declare(", b int") + "INSERT INTO t VALUES (1, 2, 3)")
+		w.do("CREATE STREAM s (id INT KEY, b INT) WITH (KAFKA_TOPIC = 't', VALUE_FORMAT = 'JSON')")
+		w.do(declare(""))
+		w.has(w.do(declare(", b int")).Notes, "show them again", "give the new column another name")
 	})
 }

@@ -46,7 +46,7 @@ func (t *Target) reencode(old *stored, r row.Row, assigned []int) (source.Record
 	}
 	if err != nil {
 		return encoded, syntax.Codef(featureNotSupported, t.at, "a row of %s cannot be changed without the risk of losing fields of its "+
-			"record, because %v; replace it with a plain INSERT", syntax.QuoteName(t.Name), err)
+			"record, because %v; replace it with a plain INSERT, which loses those fields", syntax.QuoteName(t.Name), err)
 	}
 	return encoded, nil
 }
