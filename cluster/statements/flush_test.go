@@ -129,6 +129,7 @@ func TestFailedExpressionsAreRemembered(t *testing.T) {
 		for _, name := range []string{"t", "v"} {
 			w.has(w.do("EXPLAIN " + name).Queries[0].Why, "has failed and given NULL")
 			w.has(w.rows("SELECT k FROM "+name, `["a"]`).header.Notes, "has written NULL")
+			w.has(w.do("EXPLAIN " + name).Queries[0].Why, map[string]string{"t": "run FLUSH; then RESUME", "v": "RESUME"}[name])
 			w.do("RESUME " + name)
 			w.equal(w.rows("SELECT k FROM "+name, `["a"]`).header.Notes, "[]")
 		}
