@@ -63,7 +63,11 @@ func TestMirrorLateCommit(t *testing.T) {
 			for _, group := range []string{"orderly", "flink"} {
 				here.does(0, "group reset "+group+" --topic orders:0 --execute --to-end", "")
 			}
-			here.comesTo("mirror status old", "^problem +group flink: it has committed in topic orders.*"+remedy+".*for an hour\n\nmirror ")
+			named := "group flink: it has committed in topic orders.*" + remedy + ".*for an hour\n"
+			if how != "--reverse" { // the way back has a warning of its own
+				named = "^problem +" + named + "\nmirror "
+			}
+			here.comesTo("mirror status old", named)
 			switch how {
 			case "--force":
 				if err := old.Close(); err != nil {
@@ -72,7 +76,8 @@ func TestMirrorLateCommit(t *testing.T) {
 				here.does(0, "connect restart old", "")
 				here.comesTo("mirror status old", "(?s)no connection to the source.*group flink: [^\n]*"+remedy+"[^\n]*of that run\n")
 			case "--reverse":
-				here.comesTo("mirror promote old --end-reverse", "(?s)no longer copied back.*group flink: .*"+remedy+".*make that reset there")
+				here.comesTo("mirror promote old --end-reverse", "(?s)no longer copied back.*group flink: .*"+remedy+".*If it moves back")
+				old.does(0, "group lag flink", `orders\t0\t1\t`)
 			}
 			here.does(0, strings.Replace(remedy, "GROUP", "flink", 1), `orders\t0\t3\t1`)
 			clustertest.Await(t, "the warning ends", func() bool { return !strings.Contains(fmt.Sprint(here.status().Problems), "flink") })
