@@ -66,6 +66,6 @@ func keepSuspected(g *returning, there fetchedOffsets) {
 		ifBack = "has none in some partitions, where it would begin by auto.offset.reset if it moved back"
 	}
 	g.warnings = append(g.warnings, fmt.Sprintf("group %q may have skipped records here, so it keeps its earlier offsets in the other "+
-		"cluster, and %s: stop it, and reset it here to its earlier offsets; or, if it has skipped nothing, set its offsets there to %s. "+
-		"Wait for a refresh before you start it", g.name, ifBack, strings.Join(kept, ", ")))
+		"cluster, and %s: stop it, and reset it here to its earlier offsets, or to the earliest where it has none; or, if it has "+
+		"skipped nothing, set its offsets there to %s. Wait for a refresh before you start it", g.name, ifBack, strings.Join(kept, ", ")))
 }
