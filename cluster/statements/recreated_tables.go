@@ -7,6 +7,7 @@ package statements
 import (
 	"context"
 	"maps"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/record"
@@ -50,15 +51,18 @@ func (e *Engine) noteTables(ctx context.Context, app string) error {
 	})
 }
 
-// recreatedTable describes a table of a query whose topic was created again, or returns "".
+// recreatedTable describes the tables of a query whose topics were created again, or returns "".
 func (e *Engine) recreatedTable(q *query) string {
+	var causes []string
 	for _, in := range q.Inputs {
 		if id, noted := q.TableIDs[in.Topic]; noted && !e.stillExists(uncapturedTopic{Topic: in.Topic, ID: id}) {
-			return "topic " + in.Topic + " was deleted or restored; drop the query's result and create it again, or accept its rows with " +
-				"RESUME " + q.ID
+			causes = withNew(causes, "topic "+in.Topic+" was deleted or restored; ")
 		}
 	}
-	return ""
+	if len(causes) == 0 {
+		return ""
+	}
+	return strings.Join(causes, "") + "drop the query's result and create it again, or accept its rows with RESUME " + q.ID
 }
 
 const keepsDeletedRows = "may keep the rows of a table's earlier topic, and lack some of the new one"

@@ -61,7 +61,8 @@ func (e *Engine) failureRemedy(q *query) string {
 	if rebuild := e.rebuildRemedy(q); rebuild != "" {
 		return rebuild + "; RESUME " + q.ID + " only accepts the result as it is"
 	}
-	return "once the rows are repaired, run FLUSH; then RESUME " + q.ID + " ends this warning, and accepts the result as it is"
+	return "once the rows are repaired, run FLUSH; then RESUME " + q.ID + " ends this warning, and accepts the result as it is, " +
+		"with any later failures, which are not named"
 }
 
 // misreadingRemedy is for a doubtful time in a record, of which a live feed has more.

@@ -46,7 +46,7 @@ func (e *Engine) eachResumableWarning(q *query, h *hosted, named string) (all []
 
 // acceptWarnings also returns the warnings as notices, since one may have arisen after the user's last read.
 func (b *binder) acceptWarnings(q *query) {
-	for _, text := range b.engine.eachResumableWarning(q, b.engine.hosting(q), "") {
+	for _, text := range b.engine.eachResumableWarning(q, nil, "") { // an unsaved one is stored afterwards, and stays
 		b.remark("this accepts a warning of query %s: %s", q.ID, b.hideConnectors(text))
 	}
 	b.draft.update(q, b.engine.dismissWarnings)
