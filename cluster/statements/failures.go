@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -20,7 +21,25 @@ type failures struct {
 	mu sync.Mutex
 	at map[syntax.Pos]*Failure
 
-	unsaved sync.Map // by slotOf: the texts of query.Failed and query.Misread, until the catalog has them
+	total     atomic.Uint64
+	unsaved   sync.Map // by slotOf: the texts of query.Failed and query.Misread, until the catalog is known to have them
+	confirmed atomic.Pointer[confirmedQuery]
+}
+
+// confirmedQuery is a query as the cluster's catalog had it at some time, or later.
+type confirmedQuery struct {
+	*query
+	at time.Time
+}
+
+// confirmationLease is for how long a task relies on a stored warning. The RESUME that ends the warning returns only after that time, so
+// a later failure is stored again, however much the metadata of the task's node lags.
+const confirmationLease = 500 * time.Millisecond
+
+// isStored reports whether a recent look at the cluster's catalog has found a warning that covers a reason.
+func (f *failures) isStored(why string) bool {
+	q := f.confirmed.Load()
+	return q != nil && time.Since(q.at) < confirmationLease && !q.lacks(why)
 }
 
 // count keeps the newest reason.
@@ -35,6 +54,7 @@ func (f *failures) count(at syntax.Pos, why string) {
 	}
 	f.at[at].Why = why
 	f.at[at].Count++
+	f.total.Add(1)
 }
 
 func (f *failures) list() []Failure {
@@ -86,7 +106,7 @@ func failureText(at syntax.Pos, why string) string {
 func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 	return func(at syntax.Pos, why string) {
 		f.count(at, why)
-		if q := e.read.Load().queries[app]; q == nil || !q.lacks(why) {
+		if q := e.read.Load().queries[app]; q == nil || q.Ended || !q.lacks(why) && f.isStored(why) {
 			return
 		}
 		text, slot := failureText(at, why), slotOf(why)
@@ -94,11 +114,18 @@ func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 			return
 		}
 		save := func() (again bool, _ error) {
-			err := e.storeFailure(app, text)
-			if err == nil {
-				f.unsaved.Delete(slot)
+			began, total := time.Now(), f.total.Load()
+			if err := e.storeFailure(app, text); err != nil {
+				return true, err
 			}
-			return err != nil, err
+			if mayFollowResume := f.total.Load() != total && time.Since(began) >= confirmationLease; mayFollowResume {
+				return true, nil
+			}
+			if c, _ := e.catalog(); c.queries[app] != nil {
+				f.confirmed.Store(&confirmedQuery{c.queries[app], began})
+			}
+			f.unsaved.Delete(slot)
+			return false, nil
 		}
 		if again, _ := save(); again && e.ctx.Err() == nil {
 			e.runs.Go(func() { _ = backoff.Retry(e.ctx, queryBackoff, save) }) // it only fails when the node closes
@@ -114,9 +141,13 @@ func withoutValues(why string) string {
 	return clip(why)
 }
 
+// storeFailure catches up first, since this node's catalog may still have a warning that a RESUME has ended.
 func (e *Engine) storeFailure(app, text string) error {
 	ctx, cancel := context.WithTimeout(e.ctx, failureWait)
 	defer cancel()
+	if err := e.ports.CatchUp(ctx); err != nil {
+		return err
+	}
 	return e.change(ctx, func(draft *catalog) error {
 		switch q := draft.queries[app]; {
 		case q == nil || !q.lacks(text):

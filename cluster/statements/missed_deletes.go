@@ -139,12 +139,15 @@ func (e *Engine) checkGap(q *query, g host.Gap) error {
 func (e *Engine) warnOfMissedDeletes(app, topic string) error {
 	text := "compaction may have removed tombstones of topic " + topic + " before the query read them, so deleted rows may remain; " +
 		"raise delete.retention.ms, drop the view or query, and create it again"
-	err := e.change(e.ctx, func(draft *catalog) error {
-		if !draft.ended(app) && draft.queries[app].Failed != text {
-			draft.setFailed(app, text)
-		}
-		return nil
-	})
+	err := e.catchUp(e.ctx) // as in storeFailure
+	if err == nil {
+		err = e.change(e.ctx, func(draft *catalog) error {
+			if !draft.ended(app) && draft.queries[app].Failed != text {
+				draft.setFailed(app, text)
+			}
+			return nil
+		})
+	}
 	if err != nil {
 		return fault.New(fault.LeaderNotAvailable, "store the warning about expired tombstones: %v", err)
 	}

@@ -59,7 +59,7 @@ func (e *Engine) deadLetterRemedy(q *query, h *hosted) string {
 
 func (e *Engine) failureRemedy(q *query) string {
 	if rebuild := e.rebuildRemedy(q); rebuild != "" {
-		return rebuild + "; RESUME " + q.ID + " only accepts the result as it is"
+		return rebuild + "; RESUME " + q.ID + " only accepts the result as it is, with any later failures, which are not named"
 	}
 	return "once the rows are repaired, run FLUSH; then RESUME " + q.ID + " ends this warning, and accepts the result as it is, " +
 		"with any later failures, which are not named"

@@ -4,8 +4,11 @@ package statements
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
+
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const mayHaveMisread = "may have misread a record"
@@ -48,6 +51,9 @@ func (e *Engine) eachResumableWarning(q *query, h *hosted, named string) (all []
 func (b *binder) acceptWarnings(q *query) {
 	for _, text := range b.engine.eachResumableWarning(q, nil, "") { // an unsaved one is stored afterwards, and stays
 		b.remark("this accepts a warning of query %s: %s", q.ID, b.hideConnectors(text))
+	}
+	if q.Failed != "" || len(q.Misread) > 0 {
+		b.step.fill = func(ctx context.Context, _ *Result) error { return backoff.Sleep(ctx, confirmationLease) }
 	}
 	b.draft.update(q, b.engine.dismissWarnings)
 }
