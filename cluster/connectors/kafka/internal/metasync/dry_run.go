@@ -48,6 +48,7 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	}
 	p.checkCapacity(ctx, missing, planned)
 	p.checkSelection(ctx)
+	p.nameUnwatchedTime()
 	if err := p.planGroups(ctx, missing); err != nil {
 		return err
 	}
@@ -62,6 +63,20 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	}
 	maps.Copy(plan.Copied, p.copied)
 	return nil
+}
+
+// nameUnwatchedTime is for a finished mirror, whose removal forgets which groups it has copied.
+func (p *pass) nameUnwatchedTime() {
+	if own := p.env.Target.Logs.Topics(); allPromoted(own) {
+		for _, t := range own {
+			p.issues.add(issue{
+				kind: kindTopic, what: "it is promoted, and if the mirror has been removed since, it watches only the groups that have yet " +
+					"to commit here",
+				remedy: "a group that has moved here meanwhile without offsets began by auto.offset.reset; if that has skipped records, " +
+					"stop it, and give it its offsets of the other cluster with `millstream group reset`",
+			}, t.Name)
+		}
+	}
 }
 
 // exclusions names the topics and groups that the patterns select and the exclusions take away, since those have defaults.

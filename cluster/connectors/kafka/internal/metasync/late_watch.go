@@ -18,6 +18,9 @@ package metasync
 // The first review after the promotion must have a response. Without one, a group that has had no members is marked without copies:
 // nobody can tell. The task then repeats it for reviewRetries. A request cannot store that it has reviewed, so it doubts such commits
 // until a task has run, or the mirror is removed.
+//
+// A mirror that is added after the promotion does not know what was copied. In place of the first review, it records the groups that have
+// offsets here, as if it had copied those. It then reviews the others like any mirror.
 
 import (
 	"cmp"
@@ -45,7 +48,7 @@ const reviewInterval = time.Minute
 // The notes of a reviewKey, before and after the first review.
 const reviewDue, reviewDone = "due", "done"
 
-// reviewKey exists from a topic's promotion on, unless the mirror was added after that.
+// reviewKey exists from a topic's promotion on. A mirror that is added after that has it once it has recorded the groups here.
 func reviewKey(mark string) string { return prefixLate + mark }
 
 // copiesKey has the last copied offsets of a marked group in one topic.
@@ -80,6 +83,7 @@ type lateWatch struct {
 	byName     map[string]mirror.Topic
 	marks      map[string]string // the topicMark of each topic
 	unreviewed map[string]bool   // by topic: its first review is due
+	unrecorded map[string]bool   // by topic: it is promoted, and has no reviewKey
 	reviewsAll bool              // some topic gets a review
 	unanswered bool              // the other cluster has failed, and is not asked again
 	notes      map[string]string // to store
@@ -90,13 +94,18 @@ type lateWatch struct {
 func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 	w.issues, w.undecided, w.notes, w.kept = issues{}, issues{}, map[string]string{}, map[string]bool{}
 	w.byName, w.marks, w.unreviewed = map[string]mirror.Topic{}, map[string]string{}, map[string]bool{}
+	w.unrecorded = map[string]bool{}
 	watched := topicMarks{}
 	for _, t := range w.topics {
 		mark := topicMark(t.ID)
 		if w.byName[t.Name], w.marks[t.Name], watched[mark] = t, mark, true; !t.Mirrored() && w.memory.note(reviewKey(mark)) == reviewDue {
 			w.unreviewed[t.Name] = true
 		}
-		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.getsLaterReviews(t)
+		if !t.Mirrored() && !w.memory.has(reviewKey(mark)) {
+			w.unrecorded[t.Name] = true
+			clear(w.reviewed)
+		}
+		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.unrecorded[t.Name] || w.getsLaterReviews(t)
 	}
 	marked := map[string]bool{}
 	for _, key := range w.memory.keys(prefixGroup) {
@@ -119,13 +128,15 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 	})
 }
 
-// getsLaterReviews is false for a mirror that was added after the promotion, which does not know what was copied.
 func (w *lateWatch) getsLaterReviews(t mirror.Topic) bool {
 	return w.env.Source != nil && t.Promotion != nil && w.memory.has(reviewKey(w.marks[t.Name]))
 }
 
 // endReviews leaves only those first reviews due that are to be repeated.
 func (w *lateWatch) endReviews() {
+	for name := range w.unrecorded {
+		w.notes[reviewKey(w.marks[name])] = reviewDone
+	}
 	now := w.env.Task.Now()
 	for name := range w.unreviewed {
 		key := reviewKey(w.marks[name])
@@ -253,6 +264,9 @@ func (w *lateWatch) check(here mirror.Group, there sourceGroup) {
 	before := maps.Clone(marks)
 	for _, t := range w.topics {
 		mark := w.marks[t.Name]
+		if w.unrecorded[t.Name] && len(offsets[t.Name]) > 0 {
+			marks[mark] = true
+		}
 		isReviewed := len(offsets[t.Name]) > 0 && (w.unreviewed[t.Name] || w.judgesMove(t, marks))
 		if !marks[latePrefix+mark] && !marks[earlyPrefix+mark] && !isReviewed {
 			continue

@@ -436,3 +436,30 @@ func TestCaughtUpGroupWithoutACopy(t *testing.T) {
 		})
 	}
 }
+
+// Goal: a mirror that is added again after the promotion names a group that then moves without a copy, and none that had moved before.
+// Method: both are at 5 there, and commit 20 here.
+func TestGroupsOfAMirrorAddedAgain(t *testing.T) {
+	for _, reverse := range []bool{false, true} {
+		t.Run(fmt.Sprint("reverse=", reverse), func(t *testing.T) {
+			w := newGroupWorld(t)
+			w.fill("a", 20, 20)
+			w.commit("moved", "a", 5, "")
+			w.cutOver(mirror.Promotion{Reverse: reverse})
+			w.here.set("moved", mirror.GroupOffset{Topic: "a", Offset: 20})
+			w.must(w.part.memory.keepOnly(t.Context(), prefix, func(string) bool { return false }))
+			w.restart()
+			w.commit("g", "a", 5, "")
+			w.refresh()
+			w.Advance(reviewInterval)
+			w.refresh()
+			w.healthy()
+			w.commitHere()
+			w.refresh()
+			w.warns("group g: it has committed in topic a", backToFive)
+			var plan mirror.Plan
+			w.must(Plan(t.Context(), w.request(), &plan))
+			w.equal("the dry run names the limit", strings.Contains(fmt.Sprint(plan.Findings), "have yet to commit here"), "true")
+		})
+	}
+}

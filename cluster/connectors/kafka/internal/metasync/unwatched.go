@@ -67,7 +67,7 @@ func uncheckedCommits(err error) error {
 }
 
 // NeverCopied reports whether a mirror's source offsets lack a record that a group has had a copied offset in a partition's topic. A mirror
-// that was added after the topic's promotion does not know, and gets false.
+// that was added after the topic's promotion gets false until it has recorded the groups here.
 func NeverCopied(stored map[string]connect.Position, group string, p mirror.Partition) bool {
 	mark := topicMark(p.ID)
 	isKnown := stored[prefixTopic+p.Topic].Note == noteSelected || stored[reviewKey(mark)].Note != ""
