@@ -22,7 +22,8 @@ type failures struct {
 	at map[syntax.Pos]*Failure
 
 	total     atomic.Uint64
-	unsaved   sync.Map // by slotOf: the texts of query.Failed and query.Misread, until the catalog is known to have them
+	claims    sync.Map // by slotOf: one task at a time stores a text
+	unsaved   sync.Map // by slotOf: the texts of query.Failed and query.Misread, until the catalog has them
 	confirmed atomic.Pointer[confirmedQuery]
 }
 
@@ -40,6 +41,11 @@ const confirmationLease = 500 * time.Millisecond
 func (f *failures) isStored(why string) bool {
 	q := f.confirmed.Load()
 	return q != nil && time.Since(q.at) < confirmationLease && !q.lacks(why)
+}
+
+func (f *failures) claim(slot string) bool {
+	_, isTaken := f.claims.LoadOrStore(slot, true)
+	return !isTaken
 }
 
 // count keeps the newest reason.
@@ -102,35 +108,44 @@ func failureText(at syntax.Pos, why string) string {
 }
 
 // onFailure returns the sql.Env.Failed of a persistent query. The first failure is stored in the catalog before its task goes on, so
-// that every node knows it by the time the NULL is committed.
+// that every node knows it by the time the NULL is committed. While failures go on, a task also waits once in each confirmationLease,
+// to learn whether the catalog still has the warning.
 func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 	return func(at syntax.Pos, why string) {
 		f.count(at, why)
-		if q := e.read.Load().queries[app]; q == nil || q.Ended || !q.lacks(why) && f.isStored(why) {
+		q := e.read.Load().queries[app]
+		if q == nil || q.Ended || !q.lacks(why) && f.isStored(why) {
 			return
 		}
 		text, slot := failureText(at, why), slotOf(why)
-		if _, claimed := f.unsaved.LoadOrStore(slot, text); claimed {
+		if !f.claim(slot) {
 			return
 		}
-		save := func() (again bool, _ error) {
-			began, total := time.Now(), f.total.Load()
-			if err := e.storeFailure(app, text); err != nil {
-				return true, err
-			}
-			if mayFollowResume := f.total.Load() != total && time.Since(began) >= confirmationLease; mayFollowResume {
-				return true, nil
-			}
-			if c, _ := e.catalog(); c.queries[app] != nil {
-				f.confirmed.Store(&confirmedQuery{c.queries[app], began})
-			}
-			f.unsaved.Delete(slot)
-			return false, nil
+		if q.lacks(why) {
+			f.unsaved.Store(slot, text)
 		}
+		save := func() (again bool, _ error) { return e.saveClaimed(app, f, slot, text) }
 		if again, _ := save(); again && e.ctx.Err() == nil {
 			e.runs.Go(func() { _ = backoff.Retry(e.ctx, queryBackoff, save) }) // it only fails when the node closes
 		}
 	}
+}
+
+// saveClaimed is one attempt to store a text. It releases the slot unless another attempt is needed.
+func (e *Engine) saveClaimed(app string, f *failures, slot, text string) (again bool, _ error) {
+	began, total := time.Now(), f.total.Load()
+	if err := e.storeFailure(app, text); err != nil {
+		f.unsaved.Store(slot, text)
+		return true, err
+	}
+	if c, _ := e.catalog(); c.queries[app] != nil {
+		f.confirmed.Store(&confirmedQuery{c.queries[app], began})
+	}
+	f.unsaved.Delete(slot)
+	f.claims.Delete(slot)
+	// The other tasks have left their failures to this attempt, and a slow one may have outlasted a RESUME.
+	mayFollowResume := f.total.Load() != total && time.Since(began) >= confirmationLease
+	return mayFollowResume && f.claim(slot), nil
 }
 
 // withoutValues cuts a reason where it may begin to quote a record, which does not belong in the metadata.

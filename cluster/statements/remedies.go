@@ -59,10 +59,10 @@ func (e *Engine) deadLetterRemedy(q *query, h *hosted) string {
 
 func (e *Engine) failureRemedy(q *query) string {
 	if rebuild := e.rebuildRemedy(q); rebuild != "" {
-		return rebuild + "; RESUME " + q.ID + " only accepts the result as it is, with any later failures, which are not named"
+		return rebuild + "; RESUME " + q.ID + " only accepts the result as it is, including the failures since this first one"
 	}
 	return "once the rows are repaired, run FLUSH; then RESUME " + q.ID + " ends this warning, and accepts the result as it is, " +
-		"with any later failures, which are not named"
+		"including the failures since this first one"
 }
 
 // misreadingRemedy is for a doubtful time in a record, of which a live feed has more.

@@ -52,9 +52,8 @@ func (b *binder) acceptWarnings(q *query) {
 	for _, text := range b.engine.eachResumableWarning(q, nil, "") { // an unsaved one is stored afterwards, and stays
 		b.remark("this accepts a warning of query %s: %s", q.ID, b.hideConnectors(text))
 	}
-	if q.Failed != "" || len(q.Misread) > 0 {
-		b.step.fill = func(ctx context.Context, _ *Result) error { return backoff.Sleep(ctx, confirmationLease) }
-	}
+	// It waits also without a warning, which another RESUME may just have ended.
+	b.step.fill = func(ctx context.Context, _ *Result) error { return backoff.Sleep(ctx, confirmationLease) }
 	b.draft.update(q, b.engine.dismissWarnings)
 }
 
