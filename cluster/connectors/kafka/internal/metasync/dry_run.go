@@ -67,15 +67,13 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 
 // nameUnwatchedTime is for a finished mirror, whose removal forgets which groups it has copied.
 func (p *pass) nameUnwatchedTime() {
-	if own := p.env.Target.Logs.Topics(); allPromoted(own) {
-		for _, t := range own {
-			p.issues.add(issue{
-				kind: kindTopic, what: "it is promoted, and if the mirror has been removed since, it watches only the groups that have yet " +
-					"to commit here",
-				remedy: "a group that has moved here meanwhile without offsets began by auto.offset.reset; if that has skipped records, " +
-					"stop it, and give it its offsets of the other cluster with `millstream group reset`",
-			}, t.Name)
-		}
+	if allPromoted(p.env.Target.Logs.Topics()) {
+		p.issues.addGeneral(issue{
+			what: "the mirror's topics are promoted; if it was removed since, it watches only the groups that have no offsets here when " +
+				"it first runs",
+			remedy: "a group that has moved here meanwhile without offsets began by auto.offset.reset; if that has skipped records, " +
+				"stop it, and give it its offsets of the other cluster with `millstream group reset`",
+		})
 	}
 }
 

@@ -101,9 +101,8 @@ func (w *lateWatch) run(ctx context.Context) (unread, _ error) {
 		if w.byName[t.Name], w.marks[t.Name], watched[mark] = t, mark, true; !t.Mirrored() && w.memory.note(reviewKey(mark)) == reviewDue {
 			w.unreviewed[t.Name] = true
 		}
-		if !t.Mirrored() && !w.memory.has(reviewKey(mark)) {
+		if isTask := w.memory.store != nil; isTask && !t.Mirrored() && !w.memory.has(reviewKey(mark)) {
 			w.unrecorded[t.Name] = true
-			clear(w.reviewed)
 		}
 		w.reviewsAll = w.reviewsAll || w.unreviewed[t.Name] || w.unrecorded[t.Name] || w.getsLaterReviews(t)
 	}
@@ -164,7 +163,8 @@ func (w *lateWatch) review(s *suspect, here mirror.Group, offsets []mirror.Group
 func (w *lateWatch) readGroups(ctx context.Context, marked map[string]bool) error {
 	names, unread := w.env.Target.Groups.List(ctx)
 	now := w.env.Task.Now()
-	maps.DeleteFunc(w.reviewed, func(_ string, at time.Time) bool { return now.Sub(at) >= reviewInterval || len(w.unreviewed) > 0 })
+	needsEveryGroup := len(w.unreviewed) > 0 || len(w.unrecorded) > 0
+	maps.DeleteFunc(w.reviewed, func(_ string, at time.Time) bool { return now.Sub(at) >= reviewInterval || needsEveryGroup })
 	names = slices.DeleteFunc(names, func(name string) bool {
 		isDue := w.reviewsAll && w.reviewed[name].IsZero()
 		return !isDue && !marked[groupKey(name)]
@@ -357,7 +357,7 @@ func promotedWatch(ctx context.Context, env *site.Env, m *memory) (*lateWatch, e
 		if own[topicMark(t.ID)] = true; t.Mirrored() {
 			continue
 		}
-		if m.note(prefixTopic+t.Name) == noteSelected { // a mirror that is added after the promotion has copied no group
+		if m.note(prefixTopic+t.Name) == noteSelected { // otherwise the mirror was added after the promotion; see unrecorded
 			notes[reviewKey(topicMark(t.ID))] = reviewDue
 		}
 		w.topics, notes[prefixTopic+t.Name] = append(w.topics, t), promotedNote(t.Origin.Topic)

@@ -459,7 +459,7 @@ func TestGroupsOfAMirrorAddedAgain(t *testing.T) {
 			w.warns("group g: it has committed in topic a", backToFive)
 			var plan mirror.Plan
 			w.must(Plan(t.Context(), w.request(), &plan))
-			w.equal("the dry run names the limit", strings.Contains(fmt.Sprint(plan.Findings), "have yet to commit here"), "true")
+			w.equal("the dry run names the limit", strings.Contains(fmt.Sprint(plan.Findings), "when it first runs"), "true")
 		})
 	}
 }
