@@ -109,7 +109,7 @@ func failureText(at syntax.Pos, why string) string {
 
 // onFailure returns the sql.Env.Failed of a persistent query. The first failure is stored in the catalog before its task goes on, so
 // that every node knows it by the time the NULL is committed. While failures go on, a task also waits once in each confirmationLease,
-// to learn whether the catalog still has the warning.
+// to learn whether the catalog still has the warning. If the metadata is slower than that, the tasks go on meanwhile.
 func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 	return func(at syntax.Pos, why string) {
 		f.count(at, why)
@@ -124,11 +124,25 @@ func (e *Engine) onFailure(app string, f *failures) func(syntax.Pos, string) {
 		if q.lacks(why) {
 			f.unsaved.Store(slot, text)
 		}
-		save := func() (again bool, _ error) { return e.saveClaimed(app, f, slot, text) }
-		if again, _ := save(); again && e.ctx.Err() == nil {
-			e.runs.Go(func() { _ = backoff.Retry(e.ctx, queryBackoff, save) }) // it only fails when the node closes
+		began := time.Now()
+		again, _ := e.saveClaimed(app, f, slot, text)
+		if isSlow := time.Since(began) >= confirmationLease; isSlow && !again { // the task would wait at each failure
+			again = f.claim(slot)
+		}
+		if again && e.ctx.Err() == nil {
+			e.runs.Go(func() { e.keepSaving(app, f, slot, text) })
 		}
 	}
+}
+
+// keepSaving backs off only after an error, since only then does the node show the text meanwhile.
+func (e *Engine) keepSaving(app string, f *failures, slot, text string) {
+	_ = backoff.Retry(e.ctx, queryBackoff, func() (again bool, err error) { // it only fails when the node closes
+		for again = true; again && err == nil; {
+			again, err = e.saveClaimed(app, f, slot, text)
+		}
+		return again, err
+	})
 }
 
 // saveClaimed is one attempt to store a text. It releases the slot unless another attempt is needed.
