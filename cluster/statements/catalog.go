@@ -43,6 +43,8 @@ type body struct {
 	Source    *source    `json:"source,omitempty"`
 	Query     *query     `json:"query,omitempty"`
 	Schema    *namespace `json:"schema,omitempty"`
+	// Vacated has the IDs of the topics that SQL has written, and whose sources are gone; see vacated_topics.go. Release 0.3.0 drops it.
+	Vacated []string `json:"vacated,omitempty"`
 }
 
 // source is a stream, a table or a view of the catalog. It is immutable.
@@ -53,7 +55,8 @@ type source struct {
 	Inferred  bool   `json:"inferred,omitempty"` // it was declared by its first use
 	View      *view  `json:"view,omitempty"`
 	OwnsTopic bool   `json:"owns_topic,omitempty"` // PostgreSQL's CREATE TABLE has created the topic, so its DROP TABLE deletes it
-	// MadeTopic says whether a declaration without KAFKA_TOPIC has created the topic, in any dialect. It is nil if 0.3.0 has stored it.
+	// MadeTopic says whether a declaration without KAFKA_TOPIC has created the topic, in any dialect, or succeeds a source that has.
+	// It is nil if 0.3.0 has stored it.
 	MadeTopic *bool `json:"made_topic,omitempty"`
 
 	Constraints *mutation.Constraints `json:"constraints,omitempty"`
@@ -162,6 +165,7 @@ type catalog struct {
 	file      string                // hash of the headless file that changed the catalog last
 	left      []leftTopic           // the oldest first; drafts share it
 	leftKnown bool                  // see findLeft
+	vacated   []string              // topic IDs, the oldest first; drafts share it
 	sources   map[string]*source    // by folded name
 	queries   map[string]*query     // by application
 	schemas   map[string]*namespace // by folded name; drafts share it
@@ -195,7 +199,7 @@ func readCatalog(all []definition.Definition) *catalog {
 			c.queries[b.Query.App] = b.Query
 			c.feeds[b.Query.Sink.Topic] = append(c.feeds[b.Query.Sink.Topic], b.Query.inputNames()...)
 		default:
-			c.given, c.file, c.left, c.leftKnown = b.Given, b.File, b.Left, b.LeftKnown
+			c.given, c.file, c.left, c.leftKnown, c.vacated = b.Given, b.File, b.Left, b.LeftKnown, b.Vacated
 		}
 	}
 	return c
@@ -260,7 +264,7 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 				len(change.Body), definition.MaxBytes).WithHint("split it, or declare only the columns that are needed")
 		}
 	}
-	put(headName, &body{Given: c.given, File: c.file, Left: c.left, LeftKnown: c.leftKnown}, definition.Owner{})
+	put(headName, &body{Given: c.given, File: c.file, Left: c.left, LeftKnown: c.leftKnown, Vacated: c.vacated}, definition.Owner{})
 	return all, c.unreadable()
 }
 

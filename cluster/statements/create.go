@@ -187,7 +187,7 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 		b.remark("warning: a sink of topic %s merges inserted rows whose keys differ only by microseconds; let it read a materialized view",
 			s.Topic)
 	}
-	made := !existedBefore && namesNoTopic(c) || b.keepsOwnTopic(s, old)
+	made := !existedBefore && namesNoTopic(c) || b.keepsOwnTopic(s, old) || b.takesVacatedTopic(c, s, old)
 	if err := b.enterDeclared(c, s, old, owns, made && !owns); err != nil {
 		return err
 	}

@@ -157,6 +157,7 @@ func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) 
 		} else if err != nil {
 			return err
 		}
+		e.noteVacated(draft, c)
 		changes, err := draft.changes(c)
 		if err != nil || len(changes) == 0 {
 			return err

@@ -19,7 +19,7 @@ import (
 )
 
 // maxLeftBytes leaves room for the other fields of the head.
-const maxLeftBytes = definition.MaxBytes - 1<<10
+const maxLeftBytes = definition.MaxBytes - maxVacatedBytes - 1<<10
 
 const guessRemedy = "if the topic has another purpose, declare a stream on it"
 

@@ -47,22 +47,32 @@ func (e *Engine) currentOutputs() *outputs {
 	if all == nil || all.of != c {
 		all = &outputs{of: c, byTopic: map[string]*Output{}, owned: map[string]*Output{}}
 		add := func(to map[string]*Output, s sql.Source, isDeclared bool) {
+			if to[s.Topic] != nil {
+				return
+			}
 			r := &Output{Table: s.Table}
 			if r.Reader, r.Err = sql.NewRecordReader(s, e.formats); isDeclared {
 				r.Covers = mutation.FieldCheck(s, e.formats)
 			}
 			to[s.Topic] = r
 		}
-		for _, s := range c.sources {
-			if s.Derived && !s.plainView() || s.OwnsTopic && hasFineKey(s.Source) { // the fields of such keys do not identify rows
+		// Several sources may have one topic. Those that a query writes come first.
+		var inserts []*query // and the queries that are about to replace others
+		for _, q := range c.live(anyQuery) {
+			if s := c.sources[fold(q.Sink.Name)]; s != nil && s.isOutput() && s.Topic == q.Sink.Topic {
+				add(all.byTopic, s.Source, !s.Derived)
+			} else {
+				inserts = append(inserts, q)
+			}
+		}
+		for _, q := range inserts {
+			add(all.byTopic, q.Sink, true)
+		}
+		for _, s := range c.allSources() {
+			if s.isOutput() {
 				add(all.byTopic, s.Source, !s.Derived)
 			} else if s.hasOwnTopic() {
 				add(all.owned, s.Source, true)
-			}
-		}
-		for _, q := range c.live(anyQuery) {
-			if all.byTopic[q.Sink.Topic] == nil {
-				add(all.byTopic, q.Sink, true) // of INSERT INTO
 			}
 		}
 		e.outputs.Store(all)
@@ -70,9 +80,12 @@ func (e *Engine) currentOutputs() *outputs {
 	return all
 }
 
-// hasOwnTopic reports whether a declaration has made its topic for itself. Release 0.3.0 has not stored that for the dialect ksql. For
-// its entries, which are older than any sink that asks, it counts that the statement would have made the topic, unless its owner could
-// use that to change what the sinks of other users read.
+// isOutput reports whether OutputOf describes a source even without a query. The fields of a fine key do not identify rows.
+func (s *source) isOutput() bool { return s.isResult() || s.OwnsTopic && hasFineKey(s.Source) }
+
+// hasOwnTopic reports whether a declaration has made its topic for itself, or has taken a vacated one. Release 0.3.0 has not stored that
+// for the dialect ksql. For its entries, which are older than any sink that asks, it counts that the statement would have made the topic,
+// unless its owner could use that to change what the sinks of other users read.
 func (s *source) hasOwnTopic() bool {
 	switch {
 	case s.Derived || s.plainView():

@@ -31,6 +31,7 @@ func TestStoredRebuild(t *testing.T) {
 			Misfits: map[string]sqlsource.Misfits{"t": 6}, Trimmed: []string{"t"}, Starts: map[string][]record.Offset{"t": {8}},
 			Takeover: &takeover{[]string{"sql-big-1"}, []record.Offset{3, 0}, true, true, 2, 5, "the disk is full"}},
 		Left: []leftTopic{{"big-2", record.TopicID{0: 1, 15: 2}, "big", true, false}}, LeftKnown: true,
+		Vacated: []string{record.TopicID{0: 4, 15: 5}.String()},
 	}
 	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %s, %v, want %s", encode(&got), err, encode(&want))
