@@ -99,7 +99,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	attempt.MayWrite = p.mayWrite
 	attempt.Routed = w.routeRecorder(d)
 	attempt.Left = w.leftTopics
-	attempt.Copied = w.copyRecorder(d, slot)
+	attempt.Copied = w.copyRecorder(d, s, slot)
 	attempt.Reading = w.inputRecorder(d, slot)
 	attempt.Unordered = d.Plugin == "s3-sink" // it also commits only whole objects, which a held partition might never fill
 	attempt.Comparisons = w.comparisons(d, p)

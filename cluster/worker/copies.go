@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -25,12 +26,17 @@ import (
 // appendingSinks delete nothing in their targets. Any other sink may keep a copy by key.
 var appendingSinks = []string{"file-sink", "s3-sink", "influxdb-sink", "graphite-sink"}
 
+// onlyAppends reports whether a sink deletes nothing with its settings. An Iceberg table that was upserted stops at mode=append.
+func (s *setup) onlyAppends() bool {
+	return slices.Contains(appendingSinks, s.plugin.Name) || s.plugin.Name == iceberg.SinkName && s.config["mode"] == "append"
+}
+
 // topicDigest is never 0.
 func topicDigest(t *placement.Topic) uint32 { return crc32.ChecksumIEEE([]byte(t.ID.String())) | 1 }
 
 // copyRecorder returns runner.Attempt.Copied.
-func (w *Worker) copyRecorder(d *defined, slot *slot) func(context.Context, []*placement.Topic) bool {
-	if slices.Contains(appendingSinks, d.Plugin) {
+func (w *Worker) copyRecorder(d *defined, s *setup, slot *slot) func(context.Context, []*placement.Topic) bool {
+	if s.onlyAppends() {
 		return nil
 	}
 	return w.topicRecorder(d, slot, func(c *catalog, topics []*placement.Topic) *defined { return c.withCopies(d, topics) })

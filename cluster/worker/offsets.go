@@ -80,15 +80,57 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 		remark += w.keptRowsRemark(ctx, d, func(p connect.Partition) bool {
 			return slices.ContainsFunc(to.Sink, func(to connect.Place) bool { return to.Partition == p && to.Offset <= 0 })
 		})
+		message := w.alteredMessage(ctx, d, to.Sink)
 		if err := runner.AlterPositions(ctx, w.bare(d), to); err != nil {
 			return "", err
 		}
-		return "The offsets for this connector have been altered successfully" + remark, w.forgetCopies(ctx, d, func(topic string) bool {
+		return message + remark, w.forgetCopies(ctx, d, func(topic string) bool {
 			metadata := w.ports.Port.Table()
 			isGone := metadata.Topics[topic] == nil || d.recreated(metadata, topic)
 			return isGone && slices.ContainsFunc(to.Sink, func(p connect.Place) bool { return p.Topic == topic })
 		})
 	})
+}
+
+// alteredMessage precedes a change of offsets. It names a deletion in a partition that a sink neither reads nor has an offset in. That is
+// no error: 0.3.0 has accepted it, and it ends the warning about a deleted topic.
+func (w *Worker) alteredMessage(ctx context.Context, d *defined, to []connect.Place) string {
+	message := "The offsets for this connector have been altered successfully"
+	var topics []string
+	for _, p := range to {
+		if p.Offset < 0 {
+			topics = append(topics, p.Topic)
+		}
+	}
+	if len(topics) == 0 {
+		return message
+	}
+	at, err := runner.ReadPositions(ctx, w.bare(d))
+	if err != nil { // the change meets the same error
+		return message
+	}
+	stored := map[connect.Partition]bool{}
+	for _, p := range at.Sink {
+		stored[p.Partition] = true
+	}
+	subscribed, metadata := w.subscribed(d, topics), w.ports.Port.Table()
+	unknown := slices.DeleteFunc(slices.Clone(to), func(p connect.Place) bool {
+		_, isSubscribed := slices.BinarySearch(subscribed, p.Topic)
+		t := metadata.Topics[p.Topic]
+		return p.Offset >= 0 || stored[p.Partition] || isSubscribed && t != nil && int(p.Number) < len(t.Partitions) ||
+			t == nil && (d.Copied[p.Topic] != 0 || d.Inputs[p.Topic].Digest != 0)
+	})
+	if len(unknown) == 0 {
+		return message
+	}
+	if len(unknown) == len(to) {
+		message = "No offset was changed"
+	}
+	message += fmt.Sprintf("; the sink has no offset in partition %d of topic %.250q", unknown[0].Number, unknown[0].Topic)
+	if len(unknown) > 1 {
+		message += fmt.Sprintf(", nor in %d more", len(unknown)-1)
+	}
+	return message + ": check the topic's name and the partition"
 }
 
 // ResetOffsets implements API. The state in the external system is deleted first, because it would make the connector resume
@@ -112,7 +154,7 @@ func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) 
 
 // keptRowsRemark precedes the reset of some partitions. The tasks of a sink then take its target for empty, so they cannot warn.
 func (w *Worker) keptRowsRemark(ctx context.Context, d *defined, isReset func(connect.Partition) bool) string {
-	if d.Way != waySink || slices.Contains(appendingSinks, d.Plugin) {
+	if d.Way != waySink || w.prepare(w.bare(d).Plugin, d.Config, w.formats).onlyAppends() {
 		return ""
 	}
 	at, _ := runner.ReadPositions(ctx, w.bare(d)) // the reset meets the same error

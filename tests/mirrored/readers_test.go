@@ -23,6 +23,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -56,6 +57,7 @@ func (s site) runSink(k offsetSink) (progress *runner.Progress, stop func()) {
 	l := runner.Attempt{
 		Port: s.port, Plugin: connect.Plugin{Sink: func(connect.Task) connect.Sink { return k }}, Task: connect.Task{Connector: "sink"},
 		Key: text{}, Value: text{}, Topics: []string{"t"}, Epoch: 1, Progress: &runner.Progress{},
+		Copied: func(context.Context, []*placement.Topic) bool { return true }, // it applies deletes
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	ended := make(chan error, 1)
@@ -109,6 +111,30 @@ func TestEarlyReaders(t *testing.T) {
 	clustertest.Await(t, "no lag", func() bool { return progress.Status().LagRecords == 0 })
 	if status := progress.Status(); status.Degraded.Any() || len(status.Warnings) > 0 {
 		t.Errorf("the sink reports %+v, %q", status.Degraded, status.Warnings)
+	}
+}
+
+// Goal: a new sink warns if a copy that has grown may have a row whose tombstone has expired in the other cluster. Method: the first
+// record of the added partition is missing, except in the control.
+func TestSinkOfGrownCopy(t *testing.T) {
+	for _, offset := range []record.Offset{0, 1} {
+		t.Run(fmt.Sprint(offset), func(t *testing.T) {
+			s := on(t, clustertest.Start(t, cluster.Config{}))
+			s.ok(s.copy(s.create(1, "cleanup.policy=compact").Partition(0), 0, s.batch(0)))
+			s.ok(s.logs.Reshape(s.ctx, s.topic(), 2, nil))
+			added := s.topic().Partition(1)
+			s.attach(added)
+			s.ok(s.copy(added, 0, s.batch(offset)))
+			sink := make(offsetSink, 2)
+			progress, stop := s.runSink(sink)
+			clustertest.Await(t, "both records", func() bool { return len(sink) == 2 })
+			warns := func() bool { return strings.Contains(fmt.Sprint(progress.Status().Warnings), "another partition still has") }
+			if offset > 0 {
+				clustertest.Await(t, "the warning", warns)
+			}
+			stop()
+			s.equal("the warning", warns(), offset > 0)
+		})
 	}
 }
 

@@ -40,6 +40,8 @@ type part struct {
 	atStart  bool // the plugin was opened at the start of the log
 	withheld withheld
 
+	hasForked bool // the log has left the history of the offset with which the plugin was opened
+
 	pendingDrops []pendingDrop // that the durable offset has not passed
 
 	limited bool // see holdsBack

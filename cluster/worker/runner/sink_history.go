@@ -81,7 +81,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		n.reading, n.receipt = rand.Uint64(), ""
 	}
 	p.reading, p.lineage = n.reading, n.lineage
-	p.leaderEpoch, p.cluster = l.Epoch, cluster
+	p.leaderEpoch, p.cluster, p.hasForked = l.Epoch, cluster, forked
 	if forked {
 		p.forkAt(fork, now)
 		p.cleaned, p.expired = 0, min(p.expired, fork) // the new history has its own compactions

@@ -11,6 +11,9 @@ package runner
 // An empty target is no help if the topic has grown: compaction works within a partition, so a key's row from before the growth outlives
 // its tombstone in another one. That has a warning of its own, since a rebuild brings the row back.
 //
+// A backup does not keep the offset up to which tombstones have expired, nor does a mirror copy it. Among such records, each missing one
+// may have been a tombstone; see unmarkedLoss. Replicas, snapshots and tiered storage keep that offset.
+//
 // A warning lasts until the user resets or sets the partition's offset; see lineageNote.
 
 import (
@@ -60,14 +63,20 @@ func (k *sink) resumeTombstones(ctx context.Context) error {
 			p.start = p.next
 		}
 		if continues := ours && !p.atStart || p.beganWith > 0 && (ours || !p.atStart); continues {
+			if p.hasForked {
+				return k.checkUnmarkedLoss(ctx, p)
+			}
 			return nil
 		}
 		if p.tombstoneNote = (tombstoneNote{start: p.start}); p.end == 0 {
 			return nil
 		}
 		added, err := k.wasAddedLater(ctx, p)
-		if err != nil || added {
+		if err != nil {
 			return err
+		}
+		if added {
+			return k.checkUnmarkedLoss(ctx, p)
 		}
 		return k.beginTombstones(ctx, p)
 	})
@@ -90,9 +99,63 @@ func (k *sink) beginTombstones(ctx context.Context, p *part) error {
 	if !p.atStart { // a tool has erased the note, and the target may have rows
 		return nil
 	}
+	unmarked, err := k.unmarkedLoss(ctx, p)
+	if err != nil {
+		return err
+	}
+	if unmarked > 0 { // for noteKeptRows. A higher offset would hide the restored tombstones that are yet to expire.
+		p.expired = max(p.expired, 1)
+	}
 	p.cleaned = removals.Cleaned
 	p.assumesEmpty = p.cleaned > 0 || p.expired > 0 || p.start > 0
-	return k.checkReturnedRows(ctx, p, p.expired)
+	return k.checkReturnedRows(ctx, p, max(p.expired, unmarked))
+}
+
+// unmarkedLoss returns where the restored or mirrored records of a compacted partition end, if some that the sink has yet to read are
+// missing, or else 0. It reads up to the first gap. The leader epochs do not tell a recovery from a restore, so that counts too.
+func (k *sink) unmarkedLoss(ctx context.Context, p *part) (end record.Offset, _ error) {
+	if !p.topic.Config.Compact {
+		return 0, nil
+	}
+	if m := p.topic.Mirror; m != nil && m.Promotion == nil {
+		end = p.end
+	} else if m != nil && p.number < len(m.Promotion.Cut) {
+		end = min(p.end, m.Promotion.Cut[p.number])
+	}
+	if p.leaderEpoch >= history.Gap {
+		restored, err := k.epochEnd(ctx, p.topic, p.number, p.leaderEpoch-history.MinGap, p.end)
+		if err != nil {
+			return 0, err
+		}
+		end = max(end, restored.End)
+	}
+	next, errGap := p.next, errors.New("gap")
+	_, err := k.scan(ctx, p.topic, p.number, next, func(record.Offset) record.Offset { return end }, func(b record.Batch) error {
+		if next < end && host.FirstGap(next, [][]byte{b}) >= 0 {
+			return errGap
+		}
+		next = b.LastOffset() + 1
+		return nil
+	})
+	if errors.Is(err, errGap) {
+		return end, nil
+	}
+	return 0, err
+}
+
+// checkUnmarkedLoss is for a sink whose target may have rows that the partition's unread tombstones delete.
+func (k *sink) checkUnmarkedLoss(ctx context.Context, p *part) error {
+	end, err := k.unmarkedLoss(ctx, p)
+	if err != nil || end == 0 {
+		return err
+	}
+	k.noteMissedTombstones(p, p.next)
+	return k.checkReturnedRows(ctx, p, end)
+}
+
+func (k *sink) noteMissedTombstones(p *part, from record.Offset) {
+	k.log.Warn("tombstones may have expired before the sink read them", "topic", p.topic.Name, "partition", p.number, "offset", from)
+	p.beganWith, p.lacksDeletes = cmp.Or(p.beganWith, len(p.topic.Partitions)), true
 }
 
 // checkReturnedRows is for a partition whose tombstones below an offset the sink will not get. It matters if some may have followed the
@@ -229,8 +292,7 @@ func (k *sink) checkCompactedGap(p *part, at record.Offset) error {
 	}
 	p.expired = is.Tombstones
 	if !removals.Known || removals.Tombstones > p.cleaned {
-		k.log.Warn("tombstones may have expired before the sink read them", "topic", p.topic.Name, "partition", p.number, "offset", at)
-		p.beganWith, p.lacksDeletes = cmp.Or(p.beganWith, len(p.topic.Partitions)), true
+		k.noteMissedTombstones(p, at)
 	}
 	return nil
 }
