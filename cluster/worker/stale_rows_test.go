@@ -245,7 +245,7 @@ func TestNewSinkGetsDeletedRow(t *testing.T) {
 	}
 }
 
-// Goal: a table that transforms choose warns of a reset also if its first record arrives in a later attempt.
+// Goal: a table that transforms choose warns of a reset before a record reaches it, and in a later attempt.
 func TestResetOfRoutedTable(t *testing.T) {
 	withLake(t, func(w lakeWorld) {
 		w.write(0, "a")
@@ -256,7 +256,7 @@ func TestResetOfRoutedTable(t *testing.T) {
 			w.compactsTo(0)
 			w.reset("lake")
 		})
-		w.warns("lake", "")
+		w.warns("lake", lostTombstones)
 		w.start()
 		w.write(0, "b")
 		w.hasRows("lake", "u", 2)

@@ -96,3 +96,31 @@ func TestRebuild(t *testing.T) {
 	}
 	w.awaitNoWarning()
 }
+
+// Goal: a column that changes between bytes and text that looks like base64 ends with PostgreSQL's values, and without a second column.
+// Method: the sink waits at the first text, and gets the remedies. The column then changes back, and the table is built again.
+func TestBytesAndText(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	d := w.capture("CREATE TABLE files (id int PRIMARY KEY, v bytea); INSERT INTO files VALUES (1, NULL), (2, 'hi')",
+		settings{"table.poll.interval.ms": "200"})
+	all := settings{"topics.regex": allCaptured, "truncate.enabled": "true"}
+	w.putSink(all)
+	d.awaitTable("files")
+	d.run("ALTER TABLE files ALTER v TYPE text USING encode(v, 'escape'); INSERT INTO files VALUES (3, 'abcd')")
+	w.awaitTask("takes text for bytes", func(task report.TaskState) bool { return strings.Contains(task.LastError, "type.change=rename") })
+	w.putSink(all, settings{"type.change": "rename"})
+	for _, statement := range []string{"SELECT 1", "ALTER TABLE files ALTER v TYPE bytea USING v::bytea; INSERT INTO files VALUES (4, 'x')"} {
+		d.run(statement)
+		w.awaitWarning("public.files")
+		w.command("millstream connect snapshot capture public.files --truncate")
+		d.awaitTable("files")
+		w.awaitNoWarning()
+	}
+	w.command("millstream connect stop " + w.sink)
+	w.command("millstream iceberg rm " + w.sink + ".shop_public_files --yes")
+	w.command("millstream connect offsets " + w.sink + " --reset --yes")
+	w.command("millstream connect resume " + w.sink)
+	d.awaitTable("files")
+	w.awaitNoWarning()
+}

@@ -151,6 +151,7 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	if e.Value.Tree == nil && row.Key != nil && !e.topic.Stream && t.sink.task.Config[keyMode] == modeAuto {
 		t.Ledger.Warn("tombstones", "is appended to, so its topic's tombstones delete no rows: if they should, build it again with mode=upsert")
 	}
+	t.warnOfGuesses(&row)
 	if t.noteLosses(e); e.Op != "" && hasLostValues(e.exact) {
 		t.Ledger.Warn("exact", "has change events with values that their fields cannot hold, such as NaN; their header ms-exact is not stored")
 	}
@@ -181,6 +182,7 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 	}
 	t.Truncate()
 	clear(t.untyped)
+	clear(t.searched)
 	if e.topic.hint = (hint{}); e.topic.Partitions > 1 && e.sequence.At == (connect.Mark{}) {
 		t.Ledger.Warn("order", "was emptied in no order with the other partitions of its topic, so it may differ from its source")
 	}
@@ -188,7 +190,7 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 		t.Ledger.Warn("shared", fmt.Sprintf("was emptied by a truncation in topic %s, and so lacks the earlier rows of %.200s", e.topic.name,
 			strings.Join(others, ", ")))
 	}
-	return true, nil
+	return true, t.dropHistory()
 }
 
 // maxEncodings bounds how often the two rows of one change are encoded. A column needs at most four rounds to become a string for both.
@@ -267,6 +269,10 @@ func (t *target) noteLosses(e *edit) {
 			t.warnOfEmpty(e, l.Column)
 			continue
 		}
-		t.Ledger.Warn(l.Column+" "+l.What, fmt.Sprintf("differs from its source in the column %.100q, where the sink has %s", l.Column, l.What))
+		text := fmt.Sprintf("differs from its source in the column %.100q, where the sink has %s", l.Column, l.What)
+		if l.What == columns.LostBytes {
+			text += t.bytesAdvice()
+		}
+		t.Ledger.Warn(l.Column+" "+l.What, text)
 	}
 }

@@ -22,12 +22,13 @@ import (
 
 // encoding is a target's state for turning records into rows.
 type encoding struct {
-	encoder *columns.Encoder // nil after the columns have changed
-	version int              // of the columns in this task attempt
-	schemas []*data.Schema   // recent ones that the columns hold
-	inexact map[string]bool  // the columns for which a rewrite has failed
-	untyped map[string]bool  // those for which learnTypes has
-	hasHuge bool             // a buffered row may have many values
+	encoder  *columns.Encoder // nil after the columns have changed
+	version  int              // of the columns in this task attempt
+	schemas  []*data.Schema   // recent ones that the columns hold
+	inexact  map[string]bool  // the columns for which a rewrite has failed
+	untyped  map[string]bool  // those for which learnTypes has
+	searched map[string]bool  // those whose files isUnused has read
+	hasHuge  bool             // a buffered row may have many values
 
 	typesHeader string            // the last change.HeaderTypes
 	types       map[string]string // what it says
@@ -74,7 +75,8 @@ const sqlSetting = "schema=sql (every topic of the sink then needs a declaration
 // hint has the types that a captured table has in its database, for records in plain JSON.
 type hint struct {
 	fetched       bool
-	snapshot      uint64 // one more than the position of the snapshot that the last record was in, or 0
+	arrived       time.Time // sink.arrived when it was fetched
+	snapshot      uint64    // one more than the position of the snapshot that the last record was in, or 0
 	row, envelope *data.Schema
 	asked         map[string]bool // the fields without a column that it was fetched for
 }
@@ -83,7 +85,7 @@ func (t *target) evolves() bool { return t.sink.task.Config.Bool(keyEvolve) }
 
 // encode appends the encoding of a row, after it has created the table or evolved its columns for that.
 func (t *target) encode(ctx context.Context, e *edit, row *columns.Row, dst []byte) ([]byte, error) {
-	row.Types, row.Envelope = t.typesOf(e), e.Op != "" && !t.Ledger.Upsert
+	row.Types, row.Envelope, row.Captured = t.typesOf(e), e.Op != "" && !t.Ledger.Upsert, e.captured
 	for {
 		encoded, err := t.encodeAlone(ctx, e, row, dst)
 		if err != nil || len(t.encoder.Losses) == 0 {
@@ -122,7 +124,7 @@ func (t *target) encodeAlone(ctx context.Context, e *edit, row *columns.Row, dst
 		}
 		encoded, err := t.encoder.Append(dst, row)
 		t.hasHuge = t.hasHuge || t.encoder.Values > hugeValues
-		if err == nil && (!hinted || !e.topic.hasNewName(t.encoder.Untyped)) {
+		if err == nil && (!hinted || !e.topic.hasNewName(t.encoder.Untyped) && !t.doubtsHint(e, row)) {
 			return encoded, nil
 		}
 		if hinted {
@@ -174,7 +176,7 @@ func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch b
 		if err != nil {
 			return waiting("the types of its columns come from its database: %v. To infer them from the records, set schema=infer", err)
 		}
-		if h.fetched, h.row, h.envelope = true, schema, nil; schema != nil {
+		if h.fetched, h.arrived, h.row, h.envelope = true, t.sink.arrived, schema, nil; schema != nil {
 			h.envelope = &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: "before", Schema: schema}, {Name: "after", Schema: schema}}}
 		}
 		if h.asked == nil {
@@ -191,9 +193,18 @@ func (t *target) setHint(ctx context.Context, e *edit, row *columns.Row, fetch b
 func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 	c := t.sink.task.Config
 	was, lastID := t.Fields()
-	options := columns.Options{Rename: c[keyTypeChange] == "rename", NumericAsString: c[keyNumeric] == "string", IsUnused: t.isUnused}
+	options := columns.Options{Rename: c[keyTypeChange] == "rename", NumericAsString: c[keyNumeric] == "string"}
+	var failure error
+	options.IsUnused = func(column iceberg.Field) (is bool) {
+		if failure == nil && t.evolves() {
+			is, failure = t.isUnused(ctx, column)
+		}
+		return is
+	}
 	is, err := columns.Evolve(was, lastID, row, options)
-	if _, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
+	if failure != nil {
+		return failure
+	} else if _, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
 		return waiting("%v, which Iceberg cannot change it to. Set type.change=rename to keep its values under another name, and to continue "+
 			"in a new column%s", err, t.stateWhileWaiting(e))
 	} else if err != nil {
@@ -219,13 +230,47 @@ func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 	return err
 }
 
-// isUnused reports whether a column can be dropped, because the table is empty, and neither its key nor its partitions need the column.
-func (t *target) isUnused(column iceberg.Field) bool {
-	isIn := func(id int) bool {
+// isUnused reports whether a column can be dropped, because it has only nulls and is not needed. That may take a commit.
+func (t *target) isUnused(ctx context.Context, column iceberg.Field) (bool, error) {
+	fields, _ := t.Fields()
+	switch at := columns.Index(fields, column.Name); {
+	case at < 0 || !reflect.DeepEqual(fields[at], column) || t.isNeeded(column): // a row may have two fields for one column
+		return false, nil
+	case t.isEmptied():
+		return true, nil
+	case t.searched[column.Name]: // two types that take turns would have the table read each time
+		return false, nil
+	case t.IsDirty():
+		if err := t.commitRows(ctx); err != nil {
+			return false, err
+		}
+	}
+	if t.searched == nil {
+		t.searched = map[string]bool{}
+	}
+	t.searched[column.Name] = true
+	has, err := t.HasValues(ctx, column)
+	return !has && err == nil && t.Ledger.Snapshot != 0, err
+}
+
+// isNeeded reports whether the key or the partitions have a column, or a part of it.
+func (t *target) isNeeded(column iceberg.Field) bool {
+	return slices.ContainsFunc(slices.Concat(t.fixedIDs(), t.Metadata().Schema().Identifiers), func(id int) bool {
 		_, _, found := iceberg.Schema{Fields: []iceberg.Field{column}}.Path(id)
 		return found
+	})
+}
+
+// dropHistory follows a truncation, and removes what changes of types have left in the columns.
+func (t *target) dropHistory() error {
+	was, lastID := t.Fields()
+	is := columns.WithoutHistory(was, t.isNeeded)
+	if !t.evolves() || reflect.DeepEqual(is, was) {
+		return nil
 	}
-	return t.isEmptied() && !slices.ContainsFunc(slices.Concat(t.fixedIDs(), t.Metadata().Schema().Identifiers), isIn)
+	t.encoder, t.schemas = nil, nil
+	t.version++
+	return t.SetFields(is, lastID)
 }
 
 // isEmptied reports whether the sink has written the table, and it has no rows now.
@@ -276,7 +321,7 @@ func (t *target) create(ctx context.Context, e *edit, fields []iceberg.Field) er
 }
 
 // alter gives an existing table other columns.
-func (t *target) alter(ctx context.Context, is columns.Evolved) error {
+func (t *target) alter(ctx context.Context, is columns.Evolved) (err error) {
 	was, lastID := t.Fields()
 	for _, spec := range t.Metadata().Specs {
 		for _, p := range spec.Fields {
@@ -291,9 +336,17 @@ func (t *target) alter(ctx context.Context, is columns.Evolved) error {
 		}
 	}
 	if t.hasHuge = false; is.Retyped {
-		return t.retype(ctx, was, is)
+		err = t.retype(ctx, was, is)
+	} else {
+		err = t.SetFields(is.Fields, is.LastID)
 	}
-	return t.SetFields(is.Fields, is.LastID)
+	for i, f := range was {
+		if now := is.Fields[i].Name; err == nil && columns.IsEarlier(f) && now != f.Name {
+			t.Ledger.Warn("moved "+f.Name, fmt.Sprintf("has moved the earlier values of a renamed column from the column %.100q to %.100q, "+
+				"because a field has come with that name: change the queries that read them", f.Name, now))
+		}
+	}
+	return err
 }
 
 // retype rewrites the table, because a field of plain JSON that had only integers has got a fraction.

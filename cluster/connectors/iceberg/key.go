@@ -236,7 +236,8 @@ func (t *target) encodeKeyed(ctx context.Context, e *edit, row *columns.Row, id 
 		return dst, err
 	}
 	for _, l := range t.encoder.Losses {
-		if slices.ContainsFunc(id.fields, func(m data.Member) bool { return columns.NameOf(m.Name) == l.Column }) {
+		isInKey := slices.ContainsFunc(id.fields, func(m data.Member) bool { return columns.NameOf(m.Name) == l.Column })
+		if isInKey && l.What != columns.LostBytes { // that text is unchanged
 			return dst, unfit("the sink would have %s in the column %.100q of the key, so different rows might replace each other", l.What, l.Column)
 		}
 	}

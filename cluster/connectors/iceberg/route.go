@@ -89,13 +89,17 @@ func errorOr(err error, otherwise string) error {
 	return errors.New(otherwise)
 }
 
+func (r *router) split(text string) iceberg.Name {
+	if dot := strings.LastIndexByte(text, '.'); dot >= 0 {
+		return iceberg.Name{Namespace: text[:dot], Table: text[dot+1:]}
+	}
+	return iceberg.Name{Namespace: r.connector, Table: text}
+}
+
 // name resolves TABLE or NAMESPACE.TABLE. Its error shows no part of format, which may be a record's value.
 func (r *router) name(format, topic string) (n iceberg.Name, err error) {
 	format = strings.ReplaceAll(format, topicPlaceholder, strings.ReplaceAll(topic, ".", "_"))
-	n = iceberg.Name{Namespace: r.connector, Table: format}
-	if dot := strings.LastIndexByte(format, '.'); dot >= 0 {
-		n = iceberg.Name{Namespace: format[:dot], Table: format[dot+1:]}
-	}
+	n = r.split(format)
 	isText := utf8.ValidString(format) && !strings.ContainsFunc(format, unicode.IsControl) && !strings.Contains(format, "/")
 	switch {
 	case n.Table == "" || strings.HasPrefix(format, ".") || !isText || len(n.String()) > maxNameBytes || len(n.Table) > maxTableBytes:

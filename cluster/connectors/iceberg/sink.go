@@ -29,6 +29,8 @@ const (
 	fileBytes = 24 << 20
 	// firstCommitTime shortens the wait for a new table's first rows.
 	firstCommitTime = 2 * time.Second
+	// describeAgainTime is how long a description of the database, or its failure, serves for records that keep coming again.
+	describeAgainTime = 10 * time.Second
 )
 
 type sink struct {
@@ -37,7 +39,11 @@ type sink struct {
 	env      table.Env
 	router   *router
 	interval time.Duration
-	arrived  time.Time // when the present Write began
+
+	arrived time.Time                           // not before any record of the present Write was first seen
+	seen    map[connect.Partition]record.Offset // the offsets after the records that have arrived
+
+	idleFailure error // of openIdle
 
 	keyReading string
 
@@ -92,6 +98,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
 	s.targets, s.routes = map[iceberg.Name]*target{}, map[string][]*target{}
+	s.seen = map[connect.Partition]record.Offset{}
 	for _, p := range parts {
 		if s.topics[p.Topic] == nil {
 			info, _ := s.task.Topic(p.Topic)
@@ -123,7 +130,8 @@ func (s *sink) openKnown(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	s.idleFailure = s.openIdle(ctx)
+	return ctx.Err()
 }
 
 // targetsOf returns the tables of a record, after opening them.
@@ -189,7 +197,7 @@ func (s *sink) Remembered(ctx context.Context, records []connect.Record) (histor
 
 // Write rejects records only with Unfit. With Refused, the offsets would move past a change that waits.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
-	s.arrived = s.task.Now()
+	s.noteArrival(records)
 	s.hold(0)
 	defer s.hold(0)
 	for i := range records {
@@ -205,6 +213,20 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		}
 	}
 	return nil
+}
+
+// noteArrival leaves the time as it is for the parts of a bisected batch, so that they share one description of their database.
+func (s *sink) noteArrival(records []connect.Record) {
+	now := s.task.Now()
+	if now.Sub(s.arrived) > describeAgainTime {
+		s.arrived = now
+	}
+	for i := range records {
+		at := &records[i].Place
+		if isLast := i+1 == len(records) || records[i+1].Place.Partition != at.Partition; isLast && at.Offset >= s.seen[at.Partition] {
+			s.seen[at.Partition], s.arrived = at.Offset+1, now
+		}
+	}
 }
 
 // beforeWaiting commits what is buffered if an error may end each attempt at the same record. It returns that error, or its own.
@@ -286,7 +308,8 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 }
 
 // Warnings implements connect.Warner.
-func (s *sink) Warnings() (all []string) {
+func (s *sink) Warnings() []string {
+	all := s.idleWarnings()
 	for _, t := range s.targets {
 		all = append(all, t.warnings()...)
 	}

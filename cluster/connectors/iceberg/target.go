@@ -296,14 +296,14 @@ func (t *target) rebuildAdvice() string {
 }
 
 // warningID returns the ID of the warning about a subject, and whether the user has yet to accept it.
-func (t *target) warningID(subject string) (id string, isShown bool) {
+func (s *sink) warningID(subject string) (id string, isShown bool) {
 	id = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(subject)))
-	return id, !slices.Contains(t.sink.task.Config.List(keyDismissed), id)
+	return id, !slices.Contains(s.task.Config.List(keyDismissed), id)
 }
 
 func (t *target) warnings() (all []string) {
 	if t.lost != nil {
-		if id, isShown := t.warningID(t.Name.String() + t.lost.Why); isShown {
+		if id, isShown := t.sink.warningID(t.Name.String() + t.lost.Why); isShown {
 			all = append(all, fmt.Sprintf("%v. If no record will need it, add %s to %s", t.failure(t.lost), id, keyDismissed))
 		}
 		return all
@@ -313,7 +313,7 @@ func (t *target) warnings() (all []string) {
 		end = "truncated or built again"
 	}
 	for subject, text := range t.Ledger.Warnings {
-		if id, isShown := t.warningID(t.Metadata().UUID + subject); isShown {
+		if id, isShown := t.sink.warningID(t.Metadata().UUID + subject); isShown {
 			text = fmt.Sprintf("table %q %s. The warning ends when the table is %s; to accept it, add %s to %s",
 				t.Name, text, end, id, keyDismissed)
 			if strings.Contains(text, rebuildWords) {

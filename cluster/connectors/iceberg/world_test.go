@@ -43,7 +43,8 @@ type world struct {
 	offsets  map[record.Partition]record.Offset
 
 	// onCommit may fail a commit, before or after it calls apply.
-	onCommit func(apply func() error) error
+	onCommit    func(apply func() error) error
+	listFailure error
 }
 
 const (
@@ -77,6 +78,17 @@ func (w *world) Load(_ context.Context, name iceberg.Name) (*iceberg.Table, erro
 	}
 	return nil, iceberg.ErrNoTable
 }
+
+func (w *world) Tables(_ context.Context, namespace string) (names []string, _ error) {
+	for name := range w.tables {
+		if name.Namespace == namespace {
+			names = append(names, name.Table)
+		}
+	}
+	return names, w.listFailure
+}
+
+func (w *world) Namespaces(context.Context, string) ([]string, error) { return []string{"test"}, nil }
 
 func (w *world) Create(_ context.Context, name iceberg.Name, d iceberg.Draft) (*iceberg.Table, error) {
 	if w.tables[name] != nil {
@@ -144,7 +156,10 @@ func (w *world) open(node string, settings ...string) (*attempt, error) {
 	for pair := range slices.Chunk(settings, 2) {
 		c[pair[0]] = pair[1]
 	}
+	transforms := c["transforms"] // a setting of the runner
+	delete(c, "transforms")
 	task := connecttest.Task(w.t, Sink(), c)
+	task.Config["transforms"] = transforms
 	task.ClusterID, task.Now = w.cluster, func() time.Time { return w.now }
 	task.Topic = func(string) (connect.TopicInfo, bool) { return w.info, true }
 	task.Services = &iceberg.Services{

@@ -23,12 +23,18 @@ func (n Name) String() string { return n.Namespace + "." + n.Table }
 var (
 	ErrNoTable  = errors.New("the table does not exist")
 	ErrConflict = errors.New("the table has changed meanwhile")
+	// ErrForeign is about a table that the connector may not read, or whose format version the sink does not write.
+	ErrForeign = errors.New("the table cannot be written")
 )
 
 // Catalog keeps the pointer to each table's current metadata. One goroutine at a time calls its methods, which block.
 type Catalog interface {
-	// Load returns a table with every commit that was confirmed before the call. Error: ErrNoTable.
+	// Load returns a table with every commit that was confirmed before the call. Errors: ErrNoTable, ErrForeign.
 	Load(ctx context.Context, name Name) (*Table, error)
+	// Tables returns the names, without the namespace, of the tables in a namespace, which need not exist.
+	Tables(ctx context.Context, namespace string) ([]string, error)
+	// Namespaces returns the full names of the namespaces directly below one, or for "" those of the first level.
+	Namespaces(ctx context.Context, parent string) ([]string, error)
 	// Create makes a table without rows, and its namespace. The catalog chooses the location, and may give the fields other IDs.
 	// Error: ErrConflict if the table exists.
 	Create(ctx context.Context, name Name, d Draft) (*Table, error)

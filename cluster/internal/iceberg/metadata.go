@@ -122,7 +122,7 @@ func ParseMetadata(text []byte) (*Metadata, error) {
 		return nil, fmt.Errorf("read a table's metadata: %w", err)
 	}
 	if version.Number != 2 {
-		return nil, fmt.Errorf("the table has format version %d, and only version 2 can be written: name another table", version.Number)
+		return nil, fmt.Errorf("%w: it has format version %d, and only version 2 is supported: name another table", ErrForeign, version.Number)
 	}
 	m := &Metadata{}
 	if err := json.Unmarshal(text, m); err != nil {

@@ -90,6 +90,26 @@ func (c catalog) Load(ctx context.Context, name iceberg.Name) (*iceberg.Table, e
 	return t, err
 }
 
+func (c catalog) Tables(ctx context.Context, namespace string) (names []string, _ error) {
+	if namespace != c.namespace {
+		return nil, nil
+	}
+	if err := c.c.CatchUp(ctx); err != nil {
+		return nil, fmt.Errorf("list the tables of namespace %s: %w", namespace, err)
+	}
+	for _, e := range Entries(c.c.Table(), namespace) {
+		names = append(names, e.Name.Table)
+	}
+	return names, nil
+}
+
+func (c catalog) Namespaces(_ context.Context, parent string) ([]string, error) {
+	if parent != "" {
+		return nil, nil
+	}
+	return []string{c.namespace}, nil
+}
+
 // load returns a table with its pointer. It does not read the metadata file of known, which may be nil, again.
 func (c catalog) load(ctx context.Context, name iceberg.Name, known *iceberg.Table) (Entry, *iceberg.Table, error) {
 	var missed Entry

@@ -25,6 +25,8 @@ type Row struct {
 
 	Notes map[string]change.Note
 	Types map[string]string // of change.HeaderTypes
+	// Captured means that a connector of this project has written the record, and so Types.
+	Captured bool
 
 	Key    []byte          // for the column Key, or nil
 	Record *connect.Record // for the other added columns; nil if the row only identifies another one
@@ -38,6 +40,12 @@ func (r *Row) typeOf(name string) string {
 	return r.Types[name]
 }
 
+// isText reports whether a member has no hint, and Types would have said so if its strings were bytes.
+func (r *Row) isText(i int) bool {
+	name := r.Members[i].Name
+	return r.Plain && r.Captured && !r.Envelope && r.Types[name] != typeBytes && memberSchema(r.Schema, i, name) == nil
+}
+
 // Loss is a value that its column does not hold exactly.
 type Loss struct {
 	Column string // which the table may lack after LostEmpty
@@ -47,13 +55,15 @@ type Loss struct {
 // LostEmpty is the kind of Loss of an array or an object that has no value to give it a type.
 const LostEmpty = "written null in place of an empty array or object"
 
+// LostBytes is the kind of Loss of a string that is stored as it is, and may stand for bytes.
+const LostBytes = "written text that may be base64, because the database has or had bytes there"
+
 // The other kinds of Loss.
 const (
 	lostSpecial = "written null in place of NaN, an infinity or a zero date"
 	lostDigits  = "rounded a number to 18 decimal places"
 	lostNanos   = "cut a time to microseconds"
 	lostRange   = "written null in place of a time after the year 290000"
-	lostBytes   = "written text that may be base64, because the database has bytes there now: build it again"
 	lostShape   = "flattened an array that has several dimensions or does not start at 1"
 )
 
@@ -62,6 +72,7 @@ type Encoder struct {
 	// These describe the last row.
 	Losses  []Loss
 	Untyped []string // its members without a column, which have no value for one; also those of a hinted struct
+	Guessed []string // its fields whose strings were decoded as base64 although Types does not name them
 	Unsent  bool     // it has a cell.Value that is Unsent
 	Values  int      // how many it has in a file, where a null struct is a null in each of its columns
 
@@ -70,16 +81,20 @@ type Encoder struct {
 	column   int
 	types    map[string]string // Row.Types
 	isBase64 bool              // they say that the strings of the present member are bytes
+	isText   bool              // see Row.isText
+	member   string            // the present field of the captured row; "" in a struct below that
+	envelope bool              // Row.Envelope
 	text     []byte
 }
 
 // node is a field with the state to encode it.
 type node struct {
-	field  *iceberg.Field
-	isJSON bool
-	isOwn  bool // the sink adds this column
-	leaves int  // its primitive parts, or 1
-	parts  []node
+	field     *iceberg.Field
+	isJSON    bool
+	isOwn     bool // the sink adds this column
+	isEarlier bool // see IsEarlier
+	leaves    int  // its primitive parts, or 1
+	parts     []node
 
 	// Of a struct.
 	byName  map[string]int
@@ -116,6 +131,7 @@ func newNode(f *iceberg.Field, inJSON bool) node {
 		isLast := i == len(f.Type.Fields)-1 // an element or a value
 		n.parts, n.byName[part.Name] = append(n.parts, newNode(part, n.isJSON && f.Type.Kind != iceberg.Struct && isLast)), i
 		n.leaves += n.parts[i].leaves
+		n.parts[i].isEarlier = IsEarlier(*part)
 	}
 	n.leaves = max(n.leaves, 1)
 	return n
@@ -131,7 +147,7 @@ func (e *Encoder) Append(dst []byte, r *Row) ([]byte, error) {
 
 func (e *Encoder) appendColumns(dst []byte, r *Row) (_ []byte, err error) {
 	e.Losses, e.Untyped, e.Unsent, e.Values, e.plain = e.Losses[:0], e.Untyped[:0], false, 0, r.Plain
-	e.types = r.Types
+	e.types, e.envelope, e.Guessed = r.Types, r.Envelope, e.Guessed[:0]
 	if err := e.match(&e.root, r.Members, r.Schema); err != nil {
 		return dst, err
 	}
@@ -147,7 +163,7 @@ func (e *Encoder) appendColumns(dst []byte, r *Row) (_ []byte, err error) {
 			dst, err = appendNull(dst, n)
 		default:
 			m := &r.Members[at]
-			e.isBase64 = r.Plain && r.typeOf(m.Name) == typeBytes
+			e.isBase64, e.isText, e.member = r.Plain && r.typeOf(m.Name) == typeBytes, r.Captured && r.isText(at), m.Name
 			dst, err = e.appendColumn(dst, n, data.Value{Schema: memberSchema(r.Schema, at, m.Name), Tree: m.Value}, r, m.Name)
 		}
 		if err != nil {
@@ -186,6 +202,8 @@ func (e *Encoder) match(n *node, o data.Object, s *data.Schema) error {
 			at, found = n.byName[name]
 		}
 		switch {
+		case found && n == &e.root && n.parts[at].isEarlier:
+			return typed.In(name, errNoColumn)
 		case found && n.members[at] >= 0:
 			return typed.In(name, errors.New("two fields lead to this column: rename one with the transform ReplaceField"))
 		case found:
@@ -328,10 +346,13 @@ func (e *Encoder) appendMembers(dst []byte, n *node, s *data.Schema, o data.Obje
 	if err := e.match(n, o, s); err != nil {
 		return dst, err
 	}
+	isRow := e.envelope && n == &e.root.parts[e.column]
 	for i, at := range n.members {
 		var v data.Value
-		if at >= 0 {
-			v = data.Value{Schema: memberSchema(s, at, o[at].Name), Tree: o[at].Value}
+		if e.isText, e.member = false, ""; at >= 0 {
+			if v = (data.Value{Schema: memberSchema(s, at, o[at].Name), Tree: o[at].Value}); isRow {
+				e.member = o[at].Name
+			}
 		} else if isEmptyStruct(s) && n.parts[i].field.Name == fieldEmpty {
 			v.Tree = true
 		}

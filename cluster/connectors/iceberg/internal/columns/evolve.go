@@ -61,6 +61,7 @@ type evolution struct {
 func Evolve(fields []iceberg.Field, lastID int, r *Row, o Options) (Evolved, error) {
 	e := evolution{Options: o, budget: 100 * maxFields}
 	fields = slices.Clone(fields)
+	vacateNames(fields, r)
 	for i, m := range r.Members {
 		var err error
 		if fields, err = e.column(fields, r, i); err != nil {
@@ -110,6 +111,9 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 		e.plain = true
 		needed, isDeclared = e.despiteHint(m, schema, r), schema != nil || r.typeOf(m.Name) == typeBytes
 		e.plain = schema == nil || schema.Type == data.TypeStruct // a hint may only lack a field that has been dropped since
+		if at >= 0 && r.isText(i) && hasBytes(fields[at]) {
+			isDeclared, e.plain = true, false
+		}
 	}
 	if needed = named(needed, NameOf(m.Name)); at < 0 {
 		if isTyped(needed) {
@@ -144,16 +148,23 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 				needed.Doc = docMixed
 			}
 		}
-		fields[at].Name, fields[at].Required = freeName(fields, needed.Name), false
+		fields[at] = asEarlier(fields[at], fields, r)
 		fields = append(fields, needed)
 	}
 	return fields, nil
 }
 
+// hasBytes reports whether a column has bytes, or lists of them.
+func hasBytes(f iceberg.Field) bool {
+	return f.Type.Kind == iceberg.Binary || f.Type.Kind == iceberg.List && hasBytes(f.Type.Fields[0])
+}
+
 // takes reports whether a field holds a member of a plain row.
 func takes(f iceberg.Field, r *Row, i int) bool {
 	f.Name = NameOf(r.Members[i].Name)
-	one := Row{Members: r.Members[i : i+1], Schema: r.Schema, Plain: true, Notes: r.Notes, Types: r.Types, Envelope: r.Envelope}
+	one := Row{
+		Members: r.Members[i : i+1], Schema: r.Schema, Plain: true, Notes: r.Notes, Types: r.Types, Envelope: r.Envelope, Captured: r.Captured,
+	}
 	_, err := NewEncoder([]iceberg.Field{f}).appendColumns(nil, &one)
 	return err == nil
 }
@@ -188,28 +199,6 @@ func withType(tree any, name string) any {
 		return example
 	}
 	return tree
-}
-
-// hasEarlier reports whether a column was renamed when it had the type of a field with its name.
-func hasEarlier(fields []iceberg.Field, f iceberg.Field) bool {
-	for n := 1; ; n++ {
-		at := Index(fields, fmt.Sprintf("%s_%d", f.Name, n))
-		if at < 0 {
-			return false
-		}
-		_, conflict := new(evolution).merge(fields[at], f) // the name of a struct's type does not show its fields
-		if fields[at].Type.String() == f.Type.String() && (conflict == nil || !f.Type.IsNested()) {
-			return true
-		}
-	}
-}
-
-func freeName(fields []iceberg.Field, name string) string {
-	for n := 1; ; n++ {
-		if free := fmt.Sprintf("%s_%d", name, n); Index(fields, free) < 0 {
-			return free
-		}
-	}
 }
 
 // merge returns a field that holds the values of both.

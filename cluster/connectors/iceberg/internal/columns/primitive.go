@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -55,10 +56,8 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 		}
 	default:
 		b, ok := v.Tree.([]byte)
-		if text, isText := v.Tree.(string); isText && e.plain && (e.isBase64 || v.Schema == nil || v.Schema.Type == data.TypeBytes) {
-			var err error
-			b, err = base64.StdEncoding.DecodeString(text)
-			ok = err == nil
+		if text, isText := v.Tree.(string); isText && e.plain {
+			b, ok = e.decoded(text, v.Schema)
 		}
 		value = cell.Value{Set: ok && (t.Kind == iceberg.Binary || len(b) == t.Length), Bytes: b}
 	}
@@ -66,6 +65,18 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 		return dst, misfit(n, v)
 	}
 	return cell.Append(dst, value), nil
+}
+
+// decoded returns the bytes of a string in plain JSON, unless that is text.
+func (e *Encoder) decoded(text string, hint *data.Schema) ([]byte, bool) {
+	if !e.isBase64 && (e.isText || hint != nil && hint.Type != data.TypeBytes) {
+		return nil, false
+	}
+	if e.member != "" && e.types[e.member] != typeBytes && text != "" && !slices.Contains(e.Guessed, e.member) {
+		e.Guessed = append(e.Guessed, e.member)
+	}
+	b, err := base64.StdEncoding.DecodeString(text)
+	return b, err == nil
 }
 
 func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error) {
@@ -79,10 +90,10 @@ func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error
 	case isText && !utf8.ValidString(text):
 		return dst, errors.New("its text is not UTF-8")
 	case isText:
-		if e.plain && v.Schema != nil && v.Schema.Type == data.TypeBytes && !typed.IsDecimal(v.Schema) {
-			// The record is older than its hint, or a transform has taken the field out of Row.Types.
+		if e.isBase64 || e.plain && v.Schema != nil && v.Schema.Type == data.TypeBytes && !typed.IsDecimal(v.Schema) {
+			// The column is mixed, the record is older than its hint, or a transform has taken the field out of Row.Types.
 			if _, err := base64.StdEncoding.DecodeString(text); err == nil && text != "" {
-				e.lose(lostBytes)
+				e.lose(LostBytes)
 			}
 		}
 		return cell.AppendBytes(dst, text), nil

@@ -50,11 +50,23 @@ func TestRealCatalog(t *testing.T) {
 	if _, err := c.Load(ctx, name); !errors.Is(err, iceberg.ErrNoTable) {
 		t.Fatalf("before its creation: %v", err)
 	}
+	if names, err := c.Tables(ctx, name.Namespace); err != nil || len(names) > 0 {
+		t.Errorf("tables before their namespace: %q, %v", names, err)
+	}
 	d := iceberg.Draft{Fields: draft.Fields, Properties: map[string]string{"first": "1"},
 		Partitions: []iceberg.PartitionField{{SourceID: 1, ID: iceberg.FirstPartitionID, Name: "p", Transform: "bucket[4]"}}}
 	table, err := c.Create(ctx, name, d)
 	if err != nil || table.Properties["first"] != "1" || !slices.Equal(table.Specs[0].Fields, d.Partitions) {
 		t.Fatalf("%+v, %v", table, err)
+	}
+	if names, err := c.Tables(ctx, name.Namespace); err != nil || !slices.Equal(names, []string{name.Table}) {
+		t.Errorf("tables %q, %v", names, err)
+	}
+	parent, _, _ := strings.Cut(name.Namespace, ".")
+	for above, want := range map[string]string{"": parent, parent: name.Namespace} {
+		if names, err := c.Namespaces(ctx, above); err != nil || !slices.Contains(names, want) {
+			t.Errorf("namespaces below %q: %q, %v", above, names, err)
+		}
 	}
 	commit := func(change iceberg.Change) {
 		t.Helper()

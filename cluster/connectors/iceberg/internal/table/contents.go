@@ -2,6 +2,7 @@ package table
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"math/bits"
@@ -179,6 +180,29 @@ func (t *Table) readDeletes(ctx context.Context, f *file, see func(target *file,
 		}
 		return nil
 	})
+}
+
+// HasValues reports whether a committed row, which may be deleted, has a value in a column. It reads the files up to the first.
+func (t *Table) HasValues(ctx context.Context, column iceberg.Field) (bool, error) {
+	var row cell.Value
+	errFound := errors.New("found")
+	for _, f := range t.files {
+		if !f.isData {
+			continue
+		}
+		err := t.readFile(ctx, f, []iceberg.Field{column}, nil, func(_ int64, encoded []byte) error {
+			if row.Decode(encoded); row.Parts[0].Set {
+				return errFound
+			}
+			return nil
+		})
+		if errors.Is(err, errFound) || errors.Is(err, datafile.ErrUnreadable) {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	return false, nil
 }
 
 // Footprint returns about how much memory the table takes without its buffer.

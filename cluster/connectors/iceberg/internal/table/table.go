@@ -66,6 +66,19 @@ func Open(ctx context.Context, env *Env, name iceberg.Name) (*Table, error) {
 	return t, t.begin(ctx, base)
 }
 
+// OwnLedger reads only a table's metadata. It returns an empty Ledger unless this connector of this cluster has written the table.
+func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error) {
+	base, err := env.Catalog.Load(ctx, name)
+	if err != nil {
+		return Ledger{}, err
+	}
+	l, err := ledgerOf(base.Metadata)
+	if l.Cluster != env.Cluster || l.Connector != env.Connector {
+		return Ledger{}, nil
+	}
+	return l, err
+}
+
 // Create makes the table, with a Ledger that has the caller's changes.
 func (t *Table) Create(ctx context.Context, d iceberg.Draft) error {
 	t.Ledger.Cluster, t.Ledger.Connector = t.env.Cluster, t.env.Connector
@@ -128,7 +141,8 @@ func (t *Table) Metadata() *iceberg.Metadata {
 // Fields returns the columns for the next rows, and the highest field ID that the table has had.
 func (t *Table) Fields() (fields []iceberg.Field, lastID int) { return t.fields, t.lastID }
 
-// SetFields evolves the columns. Each earlier field keeps its position and its values, unless the table HasNoRows.
+// SetFields evolves the columns. Each earlier field keeps its position and its values, unless the table HasNoRows, or no row is
+// buffered and the field is replaced by a new one.
 func (t *Table) SetFields(fields []iceberg.Field, lastID int) error {
 	t.fields, t.lastID = fields, lastID
 	return t.bind()

@@ -1,0 +1,69 @@
+package iceberg
+
+// In plain JSON, bytes are base64, and the header change.HeaderTypes names their columns. A string that it does not name is text, unless
+// release 0.3.0 has captured it, or a transform has renamed its field. So the database decides, in a description that is newer than the
+// record:
+//
+//	the database has    the table has    the string
+//	text, or no hint    binary           needs another column type
+//	bytes               string           is kept, with a warning if it may be base64
+//	bytes               binary           is decoded. Older text is then wrong until the snapshot that the source asks for; a snapshot
+//	                                     does not replace the rows of an appended table, so that warns
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// maxClockSkew is how far the timestamp of a captured record may be behind the node's clock when its change is made.
+const maxClockSkew = time.Hour
+
+// hasFields reports whether a row has all fields that its types name, which it does not after a transform has renamed one.
+func hasFields(row *columns.Row) bool {
+	for name := range row.Types {
+		if _, found := (data.Value{Tree: row.Members}).Field(name); !found {
+			return false
+		}
+	}
+	return true
+}
+
+// doubtsHint reports whether the last encoded row has strings that were decoded because of a description that may be outdated.
+func (t *target) doubtsHint(e *edit, row *columns.Row) bool {
+	guessed, h := t.encoder.Guessed, &e.topic.hint
+	switch {
+	case len(guessed) == 0:
+		return false
+	case row.Types == nil:
+		return h.arrived.Before(t.sink.arrived) && (e.Time.IsZero() || h.arrived.Before(e.Time.Add(maxClockSkew)))
+	}
+	// A renamed field is guessed in every record. If it becomes text, the header changes.
+	questions := make([]string, len(guessed))
+	for i, name := range guessed {
+		questions[i] = name + "\x00" + t.typesHeader
+	}
+	return h.hasNewName(questions)
+}
+
+// warnOfGuesses is for a row that has been appended.
+func (t *target) warnOfGuesses(row *columns.Row) {
+	if len(t.encoder.Guessed) == 0 || !row.Captured || !row.Envelope && !hasFields(row) {
+		return
+	}
+	for _, name := range t.encoder.Guessed {
+		t.Ledger.Warn("decoded "+name, fmt.Sprintf("has read values of the field %.100q as base64, although their records do not say that "+
+			"they are bytes. That is right if release 0.3.0 has captured them. If the field had text then, encode those values as base64 "+
+			"in queries", name))
+	}
+}
+
+// bytesAdvice ends the warning about columns.LostBytes. A new table would read the same records, so it is no remedy.
+func (t *target) bytesAdvice() string {
+	if !t.Ledger.Upsert {
+		return ": text is as it was captured, and queries have to decode the values that were bytes"
+	}
+	return ": if its type has changed, set type.change=rename and truncate.enabled=true, and run `millstream connect snapshot` with --truncate"
+}

@@ -1,0 +1,123 @@
+package iceberg
+
+// If transforms or a field choose the tables, the settings do not name them, and the receipts have only the latest ones, and none after a
+// reset. A table that no record reaches may still have something to say, so the task searches the catalog for those.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+)
+
+// openIdle opens the tables that may have to warn. It continues after an error, since no record may ever need that table.
+func (s *sink) openIdle(ctx context.Context) (first error) {
+	formats := map[iceberg.Name]bool{}
+	for _, text := range s.router.tables {
+		formats[s.router.split(text)] = true
+	}
+	if s.task.Config.Bool(keyDynamic) { // a field may name any namespace, and a whole catalog is too large to search
+		for name := range s.targets {
+			formats[iceberg.Name{Namespace: name.Namespace, Table: topicPlaceholder}] = true
+		}
+	}
+	for format := range formats {
+		names, err := s.tablesLike(ctx, format)
+		first = cmp.Or(first, err)
+		for i := 0; i < len(names) && ctx.Err() == nil; i++ {
+			first = cmp.Or(first, s.openIfNotable(ctx, names[i]))
+		}
+	}
+	return first
+}
+
+// tablesLike returns the tables whose names fit one with placeholders.
+func (s *sink) tablesLike(ctx context.Context, format iceberg.Name) (all []iceberg.Name, _ error) {
+	namespaces, err := s.namespacesLike(ctx, format.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	for _, namespace := range namespaces {
+		tables := []string{format.Table}
+		if strings.Contains(format.Table, topicPlaceholder) {
+			if tables, err = s.env.Catalog.Tables(ctx, namespace); err != nil {
+				return all, err
+			}
+		}
+		for _, name := range matching(tables, format.Table) {
+			all = append(all, iceberg.Name{Namespace: namespace, Table: name})
+		}
+	}
+	return all, nil
+}
+
+func (s *sink) namespacesLike(ctx context.Context, format string) (all []string, err error) {
+	if !strings.Contains(format, topicPlaceholder) {
+		return []string{format}, nil
+	}
+	parents := []string{""}
+	if dot := strings.LastIndexByte(format, '.'); dot >= 0 {
+		parents, err = s.namespacesLike(ctx, format[:dot])
+	}
+	for i := 0; i < len(parents) && err == nil; i++ {
+		var children []string
+		children, err = s.env.Catalog.Namespaces(ctx, parents[i])
+		all = append(all, matching(children, format)...)
+	}
+	return all, err
+}
+
+// matching removes the names that a format cannot give.
+func matching(names []string, format string) []string {
+	text := strings.ReplaceAll(regexp.QuoteMeta(format), regexp.QuoteMeta(topicPlaceholder), ".+")
+	pattern := regexp.MustCompile("^" + text + "$") // the router has checked that it is short, and UTF-8
+	return slices.DeleteFunc(names, func(name string) bool { return !pattern.MatchString(name) })
+}
+
+// openIfNotable reads only the metadata of most tables.
+func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
+	if s.targets[name] != nil {
+		return nil
+	}
+	ledger, err := table.OwnLedger(ctx, &s.env, name)
+	if err == nil && s.isNotable(ledger) {
+		_, err = s.target(ctx, name)
+	}
+	if errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign) {
+		return nil
+	}
+	return err
+}
+
+// isNotable reports whether a table has records of the task's topics, and either warnings, or keyed rows of another reading.
+func (s *sink) isNotable(ledger table.Ledger) bool {
+	for key, stored := range ledger.Offsets {
+		name, _, _ := strings.Cut(key, "/")
+		if now := s.topics[name]; now != nil && (len(ledger.Warnings) > 0 || ledger.Upsert && (stored.Former > 0 || now.ID != stored.TopicID)) {
+			return true
+		}
+	}
+	for p, reading := range s.readings {
+		if stored, ok := ledger.Offsets[offsetKey(p)]; ok && ledger.Upsert && stored.Reading != reading {
+			return true
+		}
+	}
+	return false
+}
+
+// idleWarnings says that openIdle has failed.
+func (s *sink) idleWarnings() []string {
+	id, isShown := s.warningID("idle tables")
+	if s.idleFailure == nil || !isShown {
+		return nil
+	}
+	return []string{fmt.Sprintf("the warnings of tables that no record has reached since the task started may be missing, such as of rows "+
+		"from a former topic: %v. To look again, run `millstream connect stop %s` and `millstream connect resume %[2]s`; to accept this, add "+
+		"%s to %s", s.idleFailure, s.task.Connector, id, keyDismissed)}
+}
