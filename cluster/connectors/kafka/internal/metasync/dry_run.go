@@ -48,7 +48,7 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	}
 	p.checkCapacity(ctx, missing, planned)
 	p.checkSelection(ctx)
-	p.nameUnwatchedTime()
+	p.nameMovedGroups(ctx)
 	if err := p.planGroups(ctx, missing); err != nil {
 		return err
 	}
@@ -63,18 +63,6 @@ func Plan(ctx context.Context, env *site.Env, plan *mirror.Plan) error {
 	}
 	maps.Copy(plan.Copied, p.copied)
 	return nil
-}
-
-// nameUnwatchedTime is for a finished mirror, whose removal forgets which groups it has copied.
-func (p *pass) nameUnwatchedTime() {
-	if allPromoted(p.env.Target.Logs.Topics()) {
-		p.issues.addGeneral(issue{
-			what: "the mirror's topics are promoted; if it was removed since, it watches only the groups that have no offsets here when " +
-				"it first runs",
-			remedy: "a group that has moved here meanwhile without offsets began by auto.offset.reset; if that has skipped records, " +
-				"stop it, and give it its offsets of the other cluster with `millstream group reset`",
-		})
-	}
 }
 
 // exclusions names the topics and groups that the patterns select and the exclusions take away, since those have defaults.

@@ -20,7 +20,7 @@ package metasync
 // until a task has run, or the mirror is removed.
 //
 // A mirror that is added after the promotion does not know what was copied. In place of the first review, it records the groups that have
-// offsets here, as if it had copied those. It then reviews the others like any mirror.
+// offsets here, as if it had copied those. It then reviews the others like any mirror. See also moved_groups.go.
 
 import (
 	"cmp"

@@ -437,8 +437,8 @@ func TestCaughtUpGroupWithoutACopy(t *testing.T) {
 	}
 }
 
-// Goal: a mirror that is added again after the promotion names a group that then moves without a copy, and none that had moved before.
-// Method: both are at 5 there, and commit 20 here.
+// Goal: a mirror that is added again after the promotion names a group that then moves without a copy, and only its dry run names one
+// that had moved before. Method: both are at 5 there, and commit 20 here.
 func TestGroupsOfAMirrorAddedAgain(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		t.Run(fmt.Sprint("reverse=", reverse), func(t *testing.T) {
@@ -450,6 +450,13 @@ func TestGroupsOfAMirrorAddedAgain(t *testing.T) {
 			w.must(w.part.memory.keepOnly(t.Context(), prefix, func(string) bool { return false }))
 			w.restart()
 			w.commit("g", "a", 5, "")
+			w.here.set("new", mirror.GroupOffset{Topic: "a", Offset: 20})
+			var plan mirror.Plan
+			w.must(Plan(t.Context(), w.request(), &plan))
+			named := slices.DeleteFunc(plan.Findings, func(f mirror.Finding) bool { return !strings.Contains(f.Remedy, backToFive) })
+			if len(named) != 1 || named[0].Subject != "group moved" || named[0].Blocks {
+				t.Errorf("the dry run names %v", named)
+			}
 			w.refresh()
 			w.Advance(reviewInterval)
 			w.refresh()
@@ -457,9 +464,6 @@ func TestGroupsOfAMirrorAddedAgain(t *testing.T) {
 			w.commitHere()
 			w.refresh()
 			w.warns("group g: it has committed in topic a", backToFive)
-			var plan mirror.Plan
-			w.must(Plan(t.Context(), w.request(), &plan))
-			w.equal("the dry run names the limit", strings.Contains(fmt.Sprint(plan.Findings), "when it first runs"), "true")
 		})
 	}
 }
