@@ -15,21 +15,10 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/columns"
-	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // maxClockSkew is how far the timestamp of a captured record may be behind the node's clock when its change is made.
 const maxClockSkew = time.Hour
-
-// hasFields reports whether a row has all fields that its types name, which it does not after a transform has renamed one.
-func hasFields(row *columns.Row) bool {
-	for name := range row.Types {
-		if _, found := (data.Value{Tree: row.Members}).Field(name); !found {
-			return false
-		}
-	}
-	return true
-}
 
 // doubtsHint reports whether the last encoded row has strings that were decoded because of a description that may be outdated.
 func (t *target) doubtsHint(e *edit, row *columns.Row) bool {
@@ -38,7 +27,14 @@ func (t *target) doubtsHint(e *edit, row *columns.Row) bool {
 	case len(guessed) == 0:
 		return false
 	case row.Types == nil:
-		return h.arrived.Before(t.sink.arrived) && (e.Time.IsZero() || h.arrived.Before(e.Time.Add(maxClockSkew)))
+		mayBeOutdated := h.arrived.Before(t.sink.arrived) && (e.Time.IsZero() || h.arrived.Before(e.Time.Add(maxClockSkew)))
+		// If the last doubt has found bytes, no record has the header, and each batch would ask again.
+		isConfirmed := !h.doubted.IsZero() && h.doubted.Equal(h.arrived) && t.sink.arrived.Sub(h.arrived) < describeAgainTime
+		if !mayBeOutdated || isConfirmed {
+			return false
+		}
+		h.doubted = t.sink.arrived
+		return true
 	}
 	// A renamed field is guessed in every record. If it becomes text, the header changes.
 	questions := make([]string, len(guessed))
@@ -50,13 +46,13 @@ func (t *target) doubtsHint(e *edit, row *columns.Row) bool {
 
 // warnOfGuesses is for a row that has been appended.
 func (t *target) warnOfGuesses(row *columns.Row) {
-	if len(t.encoder.Guessed) == 0 || !row.Captured || !row.Envelope && !hasFields(row) {
+	if len(t.encoder.Guessed) == 0 || !row.Captured {
 		return
 	}
 	for _, name := range t.encoder.Guessed {
 		t.Ledger.Warn("decoded "+name, fmt.Sprintf("has read values of the field %.100q as base64, although their records do not say that "+
-			"they are bytes. That is right if release 0.3.0 has captured them. If the field had text then, encode those values as base64 "+
-			"in queries", name))
+			"they are bytes. That is right if release 0.3.0 has captured them, or the source has renamed the field. If it had text then, "+
+			"encode those values as base64 in queries", name))
 	}
 }
 

@@ -55,8 +55,8 @@ func TestBytesBecomeText(t *testing.T) {
 	}
 }
 
-// Goal: bytes that no header names are still decoded, without a description for each batch, and only an appended table that may have
-// got text says so. Method: old records as of release 0.3.0, and new ones whose column a transform has renamed.
+// Goal: bytes that no header names are still decoded, without a description for each batch, and an appended table says that it may have
+// got text. Method: records as of release 0.3.0, and new ones whose column a transform has renamed.
 func TestUnnamedBytes(t *testing.T) {
 	for _, mode := range []string{modeUpsert, modeAppend} {
 		for _, isRenamed := range []bool{false, true} {
@@ -68,15 +68,15 @@ func TestUnnamedBytes(t *testing.T) {
 				r := w.capturedAs(nil, "1", `"aGk="`)
 				if r.Value, _ = r.Value.Field("after"); isRenamed {
 					r = withTypes(r, `{"former":"bytes"}`)
-				} else {
-					r.Time = r.Time.Add(-24 * time.Hour)
 				}
-				a.deliver(r)
+				must(t, a.write(r))
+				w.now = w.now.Add(time.Millisecond)
 			}
+			must(t, a.commit())
 			if rows := w.rows(orders, "v"); rows[0] != "(hi)" || *count > 2 {
 				t.Errorf("rows %q after %d descriptions", rows, *count)
 			}
-			a.expectWarning(map[bool]string{true: "as base64"}[mode == modeAppend && !isRenamed])
+			a.expectWarning(map[bool]string{true: "as base64"}[mode == modeAppend])
 		}
 	}
 }

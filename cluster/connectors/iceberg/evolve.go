@@ -76,6 +76,7 @@ const sqlSetting = "schema=sql (every topic of the sink then needs a declaration
 type hint struct {
 	fetched       bool
 	arrived       time.Time // sink.arrived when it was fetched
+	doubted       time.Time // sink.arrived when doubtsHint last had it fetched
 	snapshot      uint64    // one more than the position of the snapshot that the last record was in, or 0
 	row, envelope *data.Schema
 	asked         map[string]bool // the fields without a column that it was fetched for

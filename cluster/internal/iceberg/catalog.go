@@ -23,7 +23,7 @@ func (n Name) String() string { return n.Namespace + "." + n.Table }
 var (
 	ErrNoTable  = errors.New("the table does not exist")
 	ErrConflict = errors.New("the table has changed meanwhile")
-	// ErrForeign is about a table that the connector may not read, or whose format version the sink does not write.
+	// ErrForeign is about a table whose format version the sink does not write.
 	ErrForeign = errors.New("the table cannot be written")
 )
 

@@ -62,6 +62,7 @@ const LostBytes = "written text that may be base64, because the database has or 
 const (
 	lostSpecial = "written null in place of NaN, an infinity or a zero date"
 	lostDigits  = "rounded a number to 18 decimal places"
+	lostDouble  = "rounded a number to a double: to keep its digits, declare the field as a decimal, and build the table again"
 	lostNanos   = "cut a time to microseconds"
 	lostRange   = "written null in place of a time after the year 290000"
 	lostShape   = "flattened an array that has several dimensions or does not start at 1"

@@ -41,6 +41,9 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 		if isNarrower := t.Kind == iceberg.Float && v.Schema != nil && v.Schema.Type == data.TypeFloat64; !isNarrower {
 			value = floatOf(t.Kind, v.Tree)
 		}
+		if d, isDecimal := v.Tree.(data.Decimal); isDecimal && value.Set && !survivesDouble(d) {
+			e.lose(lostDouble)
+		}
 	case iceberg.Decimal:
 		return e.appendDecimal(dst, n, v)
 	case iceberg.Date, iceberg.Timestamp, iceberg.TimestampTZ:
@@ -159,6 +162,15 @@ func floatOf(k iceberg.Kind, tree any) cell.Value {
 		return cell.Value{}
 	}
 	return cell.FromFloat(f)
+}
+
+// survivesDouble reports whether the nearest double, printed with as many digits, gives a number back. That is so if a program has
+// printed a double with more digits than it needs, and not for an amount such as 99999999999999.99.
+func survivesDouble(d data.Decimal) bool {
+	digits := strings.TrimPrefix(d.Unscaled.String(), "-")
+	f, _ := strconv.ParseFloat(d.String(), 64) // floatOf has taken it
+	mantissa, _, _ := strings.Cut(strconv.FormatFloat(math.Abs(f), 'e', len(digits)-1, 64), "e")
+	return strings.Replace(mantissa, ".", "", 1) == digits
 }
 
 // variableDecimal reads the struct of a NUMERIC.

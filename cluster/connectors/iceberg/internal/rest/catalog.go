@@ -72,8 +72,6 @@ func (c *catalog) Load(ctx context.Context, name iceberg.Name) (*iceberg.Table, 
 	err := c.get(ctx, c.tableURL(name), &response)
 	if rejectionOf(err).isMissing() {
 		err = iceberg.ErrNoTable
-	} else if rejectionOf(err).status == http.StatusForbidden {
-		err = fmt.Errorf("%w: %w", iceberg.ErrForeign, err)
 	}
 	return response.table("load", name, err)
 }

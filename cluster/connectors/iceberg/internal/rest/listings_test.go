@@ -34,7 +34,7 @@ func TestListings(t *testing.T) {
 	if got, err := c.Namespaces(t.Context(), "n"); err != nil || !slices.Equal(got, []string{"n.inner"}) {
 		t.Errorf("%q, %v", got, err)
 	}
-	for name, want := range map[string]bool{"secret": true, "old": true, "down": false} {
+	for name, want := range map[string]bool{"secret": false, "old": true, "down": false} {
 		if _, err := c.Load(t.Context(), iceberg.Name{Namespace: "n", Table: name}); err == nil || errors.Is(err, iceberg.ErrForeign) != want {
 			t.Errorf("%s: %v", name, err)
 		}
