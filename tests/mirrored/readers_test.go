@@ -128,7 +128,9 @@ func TestSinkOfGrownCopy(t *testing.T) {
 			sink := make(offsetSink, 2)
 			progress, stop := s.runSink(sink)
 			clustertest.Await(t, "both records", func() bool { return len(sink) == 2 })
-			warns := func() bool { return strings.Contains(fmt.Sprint(progress.Status().Warnings), "another partition still has") }
+			warns := func() bool {
+				return strings.Contains(fmt.Sprint(progress.Status().Warnings), "another partition still has")
+			}
 			if offset > 0 {
 				clustertest.Await(t, "the warning", warns)
 			}
@@ -268,4 +270,30 @@ func TestCompaction(t *testing.T) {
 		s.equal("the trailing gap", s.poll(s.consumer("t", client.FromOffset(end+1))), "[]")
 		s.equal("the end", s.attach(p).End, end+9)
 	})
+}
+
+// Goal: a sink that continues at an offset from the other cluster warns if compaction has removed a record there that it had not read.
+// Method: offset 1 is missing, and the control has passed it.
+func TestMovedSinkMissesTombstone(t *testing.T) {
+	for _, offset := range []record.Offset{1, 2} {
+		t.Run(fmt.Sprint(offset), func(t *testing.T) {
+			s := on(t, clustertest.Start(t, cluster.Config{}))
+			p := s.create(1, "cleanup.policy=compact").Partition(0)
+			s.ok(s.copy(p, 0, s.batch(0)))
+			s.ok(s.copy(p, 1, s.batch(2)))
+			at := client.GroupOffset{TopicPartition: client.TopicPartition{Topic: "t"}, Offset: offset}
+			s.ok(s.Client().SetGroupOffsets(s.ctx, runner.Group("sink"), at))
+			sink := make(offsetSink, 1)
+			progress, stop := s.runSink(sink)
+			clustertest.Await(t, "the last record", func() bool { return len(sink) == 1 })
+			warns := func() bool {
+				return strings.Contains(fmt.Sprint(progress.Status().Warnings), "may have removed tombstones")
+			}
+			if offset == 1 {
+				clustertest.Await(t, "the warning", warns)
+			}
+			stop()
+			s.equal("the warning", warns(), offset == 1)
+		})
+	}
 }

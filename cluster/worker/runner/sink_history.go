@@ -222,8 +222,9 @@ func (k *sink) forkWarnings() (warnings []string) {
 			at = append(at[:maxForksNamed], fmt.Sprintf("and %d more", more))
 		}
 		warnings = append(warnings, fmt.Sprintf("topic %s continues after a restore, a recovery or a power cut (%s): check the target, "+
-			"which keeps what it got of lost records. Only a partition that has lost its end uses offsets again; there, new records "+
-			"replace lost ones if a transform makes keys of offsets. If the topics still have all that the target needs, you can rebuild it: "+
+			"which keeps what it got of lost records, and rows whose tombstones had expired unread. Only a partition that has lost its end "+
+			"uses offsets again; there, new records replace lost ones if a transform makes keys of offsets. If the topics still have all "+
+			"that the target needs, you can rebuild it: "+
 			"stop the sink, empty the target, run `millstream connect offsets %s --reset --yes`, and resume the sink",
 			name, strings.Join(at, ", "), k.name))
 	}

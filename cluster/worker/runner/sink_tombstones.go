@@ -96,12 +96,14 @@ func (k *sink) beginTombstones(ctx context.Context, p *part) error {
 			p.expired = is.Tombstones
 		}
 	}
-	if !p.atStart { // a tool has erased the note, and the target may have rows
-		return nil
+	if !p.atStart { // a tool or a mirror has erased the note, and the target may have rows
+		return k.checkUnmarkedLoss(ctx, p)
 	}
-	unmarked, err := k.unmarkedLoss(ctx, p)
-	if err != nil {
-		return err
+	var unmarked record.Offset
+	if isRowKeeper := k.Plugin.Name == iceberg.SinkName; isRowKeeper || len(p.topic.GrownFrom) > 0 {
+		if unmarked, err = k.unmarkedLoss(ctx, p); err != nil {
+			return err
+		}
 	}
 	if unmarked > 0 { // for noteKeptRows. A higher offset would hide the restored tombstones that are yet to expire.
 		p.expired = max(p.expired, 1)
@@ -114,12 +116,15 @@ func (k *sink) beginTombstones(ctx context.Context, p *part) error {
 // unmarkedLoss returns where the restored or mirrored records of a compacted partition end, if some that the sink has yet to read are
 // missing, or else 0. It reads up to the first gap. The leader epochs do not tell a recovery from a restore, so that counts too.
 func (k *sink) unmarkedLoss(ctx context.Context, p *part) (end record.Offset, _ error) {
-	if !p.topic.Config.Compact {
+	// The topic may have been compacted earlier. A sink that ran then knows, and a new one is only at risk if the topic has grown.
+	if !p.topic.Config.Compact && p.beganWith == 0 && len(p.topic.GrownFrom) == 0 {
 		return 0, nil
 	}
-	if m := p.topic.Mirror; m != nil && m.Promotion == nil {
+	switch m := p.topic.Mirror; {
+	case m == nil || !p.topic.Config.Compact: // the gaps of such a copy are from transactions
+	case m.Promotion == nil:
 		end = p.end
-	} else if m != nil && p.number < len(m.Promotion.Cut) {
+	case p.number < len(m.Promotion.Cut):
 		end = min(p.end, m.Promotion.Cut[p.number])
 	}
 	if p.leaderEpoch >= history.Gap {
