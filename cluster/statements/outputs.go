@@ -19,6 +19,8 @@ type Output struct {
 	// Covers reports whether the columns hold all fields of a value that Reader has read. It is set only for declared columns, since
 	// other producers may write their topic too.
 	Covers func(value []byte) bool
+	// Vacated means that SQL has written the topic, and no longer describes it. Only OwnTopicOf sets it, and then nothing else.
+	Vacated bool
 }
 
 // outputs is computed once per catalog.
@@ -26,6 +28,7 @@ type outputs struct {
 	of      *catalog
 	byTopic map[string]*Output
 	owned   map[string]*Output // the topics that CREATE TABLE or CREATE STREAM has made without a KAFKA_TOPIC
+	vacated map[string]bool    // by topic ID
 }
 
 // OutputOf describes a topic that a query writes or has created, and returns nil for any other. A declaration over a topic that
@@ -38,14 +41,21 @@ func OutputOf(e *Engine, topic string) *Output { return e.currentOutputs().byTop
 // Unstable: it is for the node.
 func OwnTopicOf(e *Engine, topic string) *Output {
 	all := e.currentOutputs()
-	return cmp.Or(all.byTopic[topic], all.owned[topic])
+	r := cmp.Or(all.byTopic[topic], all.owned[topic])
+	if r == nil && len(all.vacated) > 0 && all.vacated[e.topicID(topic)] {
+		return &Output{Vacated: true}
+	}
+	return r
 }
 
 func (e *Engine) currentOutputs() *outputs {
 	c, _ := e.catalog()
 	all := e.outputs.Load()
 	if all == nil || all.of != c {
-		all = &outputs{of: c, byTopic: map[string]*Output{}, owned: map[string]*Output{}}
+		all = &outputs{of: c, byTopic: map[string]*Output{}, owned: map[string]*Output{}, vacated: map[string]bool{}}
+		for _, id := range c.vacated {
+			all.vacated[id] = true
+		}
 		add := func(to map[string]*Output, s sql.Source, isDeclared bool) {
 			if to[s.Topic] != nil {
 				return

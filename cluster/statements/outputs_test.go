@@ -70,7 +70,7 @@ func TestTypesOfRedeclaredTopic(t *testing.T) {
 			withMember(t, cluster.Config{}, func(w world) {
 				w.do("CREATE STREAM src (a INT, b INT) WITH (PARTITIONS = 1); " + c.text)
 				got := ""
-				if o := statements.OwnTopicOf(w.m.SQL(), "p"); o != nil {
+				if o := statements.OwnTopicOf(w.m.SQL(), "p"); o != nil && !o.Vacated {
 					got = strings.ToLower(o.Reader.Columns[0].Name)
 				}
 				w.equal(got, c.want)
@@ -84,7 +84,8 @@ func TestVacatedTopicIsRestored(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {
 		w.do("CREATE STREAM p (a INT) WITH (PARTITIONS = 1); DROP STREAM p")
 		w.restore()
-		if w.do("CREATE STREAM p (b INT)"); statements.OwnTopicOf(w.m.SQL(), "p") == nil {
+		w.do("CREATE STREAM p (b INT)")
+		if o := statements.OwnTopicOf(w.m.SQL(), "p"); o == nil || o.Vacated {
 			t.Error("the declaration does not count")
 		}
 	})

@@ -36,11 +36,17 @@ func registryFor(plugin string, r registered.Registry) registered.Registry {
 	return r
 }
 
-func (w *Worker) ownTopic(topic string) *statements.Output {
+// ownTopic fails between a DROP and the next CREATE, since plain JSON would give the same records other keys and columns.
+func (w *Worker) ownTopic(topic string) (*statements.Output, error) {
 	if w.ports.SQL == nil || w.ports.SQL() == nil {
-		return w.result(topic)
+		return w.result(topic), nil
 	}
-	return statements.OwnTopicOf(w.ports.SQL(), topic)
+	r := statements.OwnTopicOf(w.ports.SQL(), topic)
+	if r != nil && r.Vacated {
+		return nil, undeclaredError{fmt.Errorf("topic %s has no types any more, because SQL has dropped what described it: create that "+
+			"again with a list of columns, as a user who may write the topic; or set schema=infer, and build the sink's table again", topic)}
+	}
+	return r, nil
 }
 
 // undeclaredError is no fault of a record: the attempt ends, and is retried.

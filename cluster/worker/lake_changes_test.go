@@ -61,6 +61,19 @@ func TestTypesOutlastDrop(t *testing.T) {
 	})
 }
 
+// Goal: a sink that is behind at a DROP waits for the next CREATE, and then applies its records by their declared key.
+func TestSinkWaitsAfterDrop(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		const create = "CREATE TABLE p (id INT PRIMARY KEY, d DECIMAL(10,2))"
+		w.sql(create + " WITH (PARTITIONS = 1); INSERT INTO p VALUES (1, 1.1), (2, 2.2), (1, 9.9); DROP TABLE p")
+		w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics=p", 1))
+		<-time.After(10 * time.Second) // the clock is fake
+		w.has(w.json(w.status("lake"), nil), "has no types any more")
+		w.sql(create)
+		w.hasRows("lake", "p", 2)
+	})
+}
+
 // Goal: a new sink on a restored topic warns if it may get a row whose tombstone had expired in another partition before the backup.
 // Method: as in TestNewSinkGetsDeletedRow.
 func TestNewSinkGetsDeletedRowAfterRestore(t *testing.T) {

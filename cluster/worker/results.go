@@ -35,7 +35,7 @@ func (w *Worker) rowsFor(s *setup, t connect.Task) func(topic string) runner.Row
 	} else if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
 		return nil
 	} else if s.readsOwnTopics() {
-		describe = func(topic string) (*statements.Output, error) { return w.ownTopic(topic), nil }
+		describe = w.ownTopic
 	}
 	type known struct {
 		of   *statements.Output
