@@ -79,6 +79,17 @@ type Config struct {
 	// NATSOptional lets the member start without that door where it cannot listen on NATS, and log why.
 	NATSOptional bool
 
+	// NATSWebSocket is the address on which NATS clients are served over WebSocket, "host:port", under the rules of Kafka (see
+	// Member.NATSWebSocketAddr). Empty means no such listener. It has the TLS of NATS, and shares its limits.
+	NATSWebSocket string
+
+	// NATSWebSocketListener, when not nil, is served instead of listening on NATSWebSocket. The node closes it.
+	NATSWebSocketListener net.Listener
+
+	// NATSWebSocketOrigins are the origins whose pages may connect to it, such as "https://app.example.com", or "*" for all. Empty means
+	// no page. Clients that are no browsers send no origin, and need none.
+	NATSWebSocketOrigins []string
+
 	// Postgres is the address on which PostgreSQL's protocol is served, "host:port", under the rules of Kafka (see
 	// Member.PostgresAddr). Empty means no such listener. It needs SQL.
 	Postgres string

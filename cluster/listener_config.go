@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/gateway/nats"
 	"github.com/millstream-io/millstream/cluster/internal/protection"
 	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/cluster/security/login"
@@ -34,6 +35,8 @@ func (c Config) listeners() []listenerConfig {
 		{name: "kafka", title: "Kafka", field: "Kafka", address: c.Kafka, given: c.KafkaListener, own: s.KafkaTLS},
 		{name: "grpc", title: "gRPC", field: "GRPC", address: c.GRPC, given: c.GRPCListener, own: s.GRPCTLS},
 		{name: "nats", title: "NATS", field: "NATS", address: c.NATS, given: c.NATSListener, own: s.NATSTLS},
+		{name: "websocket", title: "NATS WebSocket", field: "NATSWebSocket", address: c.NATSWebSocket, given: c.NATSWebSocketListener,
+			own: s.NATSTLS},
 		{name: "http", title: "HTTP", field: "HTTP", address: c.HTTP, given: c.HTTPListener, own: s.HTTPTLS},
 		{name: "postgres", title: "PostgreSQL", field: "Postgres", address: c.Postgres, given: c.PostgresListener, own: s.PostgresTLS},
 	}
@@ -105,11 +108,15 @@ func (c Config) validateDoors(bad func(field, format string, args ...any)) {
 				bad(d.field, "%v", err)
 			}
 		}
+		if d.name == "websocket" { // its TLS is that of NATS
+			continue
+		}
+		opens := d.opens() || d.name == "nats" && c.listenerNamed("websocket").opens()
 		field := "Security." + d.field + "TLS"
 		d.own.validate(field, d.name+".tls", bad)
 		if d.own.Off && d.own != (TLS{Off: true}) {
 			bad(field, "it is off and names files: leave one of them out")
-		} else if d.opens() && d.files.ClientCA != "" && d.files.Cert == "" && d.files.Key == "" {
+		} else if opens && d.files.ClientCA != "" && d.files.Cert == "" && d.files.Key == "" {
 			bad(field, "clients can show a certificate over TLS only: set tls.cert and tls.key beside tls.client_ca")
 		}
 	}
@@ -121,6 +128,18 @@ func (c Config) validateDoors(bad func(field, format string, args ...any)) {
 		bad("Security.TLS", "Off is for single listeners: name no files to have no TLS at all")
 	}
 	c.validateAuthentication(bad)
+	c.validateOrigins(bad)
+}
+
+// validateOrigins allows all origins only where a page needs a secret. A browser presents its user's certificate for any page.
+func (c Config) validateOrigins(bad func(field, format string, args ...any)) {
+	needsSecret := c.requiresAuthentication() && c.listenerNamed("websocket").files.ClientCA == ""
+	if _, err := nats.ParseOrigins(c.NATSWebSocketOrigins); err != nil {
+		bad("NATSWebSocketOrigins", "%v", err)
+	} else if slices.Contains(c.NATSWebSocketOrigins, nats.AnyOrigin) && !needsSecret && !c.Insecure {
+		bad("NATSWebSocketOrigins", "with *, any web page could use the node through a visitor's browser: list the origins, "+
+			"or require authentication and accept no client certificates, or set Insecure (--insecure)")
+	}
 }
 
 func (t TLS) validate(field, setting string, bad func(field, format string, args ...any)) {

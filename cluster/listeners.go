@@ -22,6 +22,9 @@ func (m *Member) GRPCAddr() string { return m.listeners.GRPC.Advertised() }
 // NATSAddr is the "host:port" of the NATS listener, or empty if there is none.
 func (m *Member) NATSAddr() string { return m.listeners.NATS.Advertised() }
 
+// NATSWebSocketAddr is the "host:port" of the WebSocket listener for NATS clients, or empty if there is none.
+func (m *Member) NATSWebSocketAddr() string { return m.listeners.NATSWebSocket.Advertised() }
+
 // PostgresAddr is the "host:port" of the PostgreSQL listener, or empty if there is none.
 func (m *Member) PostgresAddr() string { return m.listeners.Postgres.Advertised() }
 
@@ -49,7 +52,7 @@ func (m *Member) serveClients(context.Context) error {
 	m.serveGRPC()
 	nats := listeners.NATSConfig{
 		Self: m.id.member, Router: m.router, Port: m.port, Calls: m.calls, Ahead: m.clocks.Ahead,
-		Advertised: m.config.AdvertisedNATS, Optional: m.config.NATSOptional,
+		Advertised: m.config.AdvertisedNATS, Optional: m.config.NATSOptional, Origins: m.config.NATSWebSocketOrigins,
 	}
 	if m.config.linked() {
 		nats.Cluster, nats.LinkAddress = m.id.cluster, m.linkAddress

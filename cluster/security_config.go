@@ -8,6 +8,7 @@ type Security struct {
 	TLS TLS
 
 	// KafkaTLS, GRPCTLS, NATSTLS, HTTPTLS and PostgresTLS are for one listener each. What they leave empty is taken from TLS.
+	// NATSTLS is also that of Config.NATSWebSocket.
 	KafkaTLS, GRPCTLS, NATSTLS, HTTPTLS, PostgresTLS TLS
 
 	// AdminPassword is the password of the user "admin", who needs no ACL and creates the other users. It belongs to the node and

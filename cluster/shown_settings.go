@@ -63,6 +63,8 @@ func addressSettings(c Config) map[string]any {
 		"grpc.advertise":             c.AdvertisedGRPC,
 		"nats.listen":                c.NATS,
 		"nats.advertise":             c.AdvertisedNATS,
+		"nats.websocket_listen":      c.NATSWebSocket,
+		"nats.websocket_origins":     c.NATSWebSocketOrigins,
 		"postgres.listen":            c.Postgres,
 		"http.listen":                c.HTTP,
 		"http.advertise":             c.AdvertisedHTTP,

@@ -105,7 +105,8 @@ func (m *Member) start(ctx context.Context) error {
 		Backups: m.backups, BackupInterval: m.config.Backup.Interval, WaitingJobs: m.jobs.Waiting, SecurityNotes: m.listeners.SecurityNotes,
 	})
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
-		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr())
+		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr(), "postgres", m.PostgresAddr(),
+		"websocket", m.NATSWebSocketAddr())
 	metadata.LogHold(m.config.Logger, 0, meta.AssuredHold(m.table.Load()))
 	for _, note := range m.listeners.SecurityNotes() {
 		m.config.Logger.Warn("listeners need attention", "note", note)

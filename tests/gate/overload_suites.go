@@ -12,6 +12,7 @@ func overloadSuites() []step {
 	return []step{
 		part("checkers", 5, goTest{run: names("Checker")}),
 		part("kafka-nats", 100, goTest{run: "^TestNode512MiB$/^(kafka|nats|jetstream)$"}),
+		part("websocket", 60, goTest{run: "^TestNode512MiB$/^websocket$"}),
 		part("grpc", 100, goTest{run: "^TestNode512MiB$/^(grpc|workers)$"}),
 		part("http-postgres", 70, goTest{run: "^TestNode512MiB$/^(http|postgres)$"}),
 		part("objects", 90, goTest{run: "^TestNode512MiB$/^together$/^(partitions|compressed)$"}),

@@ -14,7 +14,7 @@ import (
 )
 
 // Addresses are a server's listeners; one that it lacks is empty. A server with only one listener has it in Kafka.
-type Addresses struct{ Kafka, GRPC, NATS, HTTP, Postgres string }
+type Addresses struct{ Kafka, GRPC, NATS, WebSocket, HTTP, Postgres string }
 
 // ReadyLine recognises the line of a server's output that says that it is ready, and returns the addresses.
 type ReadyLine func(line string) (a Addresses, ready bool)

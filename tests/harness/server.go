@@ -96,6 +96,9 @@ func (s *Server) NATS() string { return s.process.NATS }
 // HTTP is the address of the HTTP door.
 func (s *Server) HTTP() string { return s.process.HTTP }
 
+// WebSocket is the address of the WebSocket listener for NATS clients, which only --nats-websocket-listen opens.
+func (s *Server) WebSocket() string { return s.process.WebSocket }
+
 // Postgres is the address of the PostgreSQL listener, which only --postgres-listen opens.
 func (s *Server) Postgres() string { return s.process.Postgres }
 

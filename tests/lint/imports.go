@@ -63,10 +63,11 @@ var owners = []owner{
 		may: []string{mirrorSiteTest, "tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go", tests: true,
 		may: []string{"cluster/host/...", kafkaConnector, "cmd/...", "tests/...", "benchmarks/..."}},
-	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/...", "tests/connect"}},
+	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/...", "tests/connect", "tests/nats"}},
 	{what: "github.com/nats-io", tests: true, may: []string{
 		"cluster/connectors/nats", "cmd/...", "tests/...", "benchmarks/...",
 	}},
+	{what: "github.com/gobwas/ws", may: []string{"cluster/gateway/nats", "tests/..."}},
 	{what: "github.com/jackc", tests: true, may: []string{
 		"cluster/connectors/postgres", "cluster/connectors/sql/...", "cluster/gateway/postgres/...",
 		"cmd/examples/...", "tests/...", "benchmarks/...",

@@ -4,7 +4,7 @@
 //
 // The tests are TestNode512MiB, TestNode2GiB, TestCluster512MiB and TestCluster2GiB. Each has the same subtests:
 //
-//	PROTOCOL/WAY         kafka, nats, jetstream, grpc, http, postgres or workers;
+//	PROTOCOL/WAY         kafka, nats, jetstream, websocket, grpc, http, postgres or workers;
 //	                     never-reads, reads-slowly, half-request, thousand-connections, largest-requests or expensive-requests
 //	together/stalled     the first three ways on every protocol, until the node has cut clients of each kind off
 //	together/consumers   slow and frozen consumers, which must lose nothing

@@ -113,7 +113,11 @@ func (d natsDialer) Dial(_, address string) (net.Conn, error) { return d(address
 // overNATS makes a request with nats.go, which neither reconnects nor gives up on the node.
 func overNATS(use func(*visitor, *nats.Conn) error) request {
 	return func(v *visitor) error {
-		conn, err := nats.Connect(v.node.NATS(), nats.SetCustomDialer(natsDialer(v.dial)), nats.Name(v.name), nats.NoReconnect(),
+		url := v.node.NATS()
+		if v.webSocket {
+			url = "ws://" + v.node.WebSocket()
+		}
+		conn, err := nats.Connect(url, nats.SetCustomDialer(natsDialer(v.dial)), nats.Name(v.name), nats.NoReconnect(),
 			nats.Timeout(patience), nats.FlusherTimeout(time.Hour), nats.PingInterval(time.Hour),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		if err == nil {
@@ -124,10 +128,11 @@ func overNATS(use func(*visitor, *nats.Conn) error) request {
 		connectTimedOut := err != nil && strings.Contains(err.Error(), "Authentication Timeout") // a flood has delayed its own CONNECT
 		// The status 503 without a body, as for a stream without a leader.
 		unavailable := errors.Is(err, jetstream.ErrNoStreamResponse)
+		full := err != nil && strings.Contains(err.Error(), "maximum connections exceeded") // Connect has no error value for it
 		switch {
 		case connectTimedOut, errors.Is(err, nats.ErrConnectionClosed), errors.Is(err, nats.ErrDisconnected):
 			return fmt.Errorf("%w: %w", errDisconnected, err)
-		case unavailable, errors.Is(err, nats.ErrMaxConnectionsExceeded), errors.As(err, &api) && (api.Code == 429 || api.Code == 503):
+		case unavailable, full, errors.As(err, &api) && (api.Code == 429 || api.Code == 503):
 			return fmt.Errorf("%w: %w", errRefused, err)
 		}
 		return err

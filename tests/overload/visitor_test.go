@@ -45,6 +45,8 @@ type visitor struct {
 	number int    // within its crowd
 	source string
 
+	webSocket bool // nats.go uses the WebSocket listener
+
 	received, sent atomic.Int64
 	stallsAbove    atomic.Bool   // its socket is read, and it stalls with awaitThaw instead
 	thawed         chan struct{} // closed when it is to read again

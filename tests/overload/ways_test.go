@@ -23,7 +23,9 @@ type protocol struct {
 	expensive    map[string]request
 }
 
-var protocols = []protocol{kafkaProtocol, natsProtocol, jetStreamProtocol, grpcProtocol, httpProtocol, postgresProtocol, workerProtocol}
+var protocols = []protocol{
+	kafkaProtocol, natsProtocol, jetStreamProtocol, webSocketProtocol, grpcProtocol, httpProtocol, postgresProtocol, workerProtocol,
+}
 
 // force is the size of crowds.
 type force struct {
@@ -47,8 +49,8 @@ func (s setup) amongOthers() force {
 
 const mostConnections = 1000
 
-// allLogged is a force of which the log can name every client: a listener logs 20 in a minute, and up to six crowds share one.
-var allLogged = force{readers: 3, bytes: math.MaxInt32, senders: 3}
+// allLogged is a force of which the log can name every client: a listener logs 20 in a minute, and up to nine crowds share one.
+var allLogged = force{readers: 2, bytes: math.MaxInt32, senders: 2}
 
 func (f force) sendersOf(p protocol) int { return min(f.senders, int(f.bytes/p.largestBytes)+1) }
 

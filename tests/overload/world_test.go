@@ -121,7 +121,7 @@ func (w *world) command(dir string, options ...string) *exec.Cmd {
 		binary = harness.Binary(w)
 	}
 	words := append([]string{binary, "server", "--data", dir}, options...)
-	for _, listener := range []string{"kafka", "grpc", "nats", "http", "postgres"} {
+	for _, listener := range []string{"kafka", "grpc", "nats", "nats-websocket", "http", "postgres"} {
 		words = append(words, "--"+listener+"-listen", "127.0.0.1:0")
 	}
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GOMEMLIMIT=") })

@@ -38,8 +38,11 @@ type Limits struct {
 // With Security, a connection is pending until Admit, for at most AuthTimeout. Pending connections have a limit of their own, at
 // which one is evicted, so idle ones cannot lock clients out (see pickEviction). If the new connection is the one to go, Accept
 // returns it closed.
-func Limit(l net.Listener, limits Limits) net.Listener {
-	limited := &limiter{Listener: l, Limits: limits, addresses: map[string]*addressConns{}, clients: map[string]*list.List{}}
+func Limit(l net.Listener, limits Limits) net.Listener { return SharedLimit(limits)(l) }
+
+// SharedLimit returns a function that does what Limit does. The connections of all its listeners count together.
+func SharedLimit(limits Limits) func(net.Listener) net.Listener {
+	limited := &limiter{Limits: limits, addresses: map[string]*addressConns{}, clients: map[string]*list.List{}}
 	room := cmp.Or(limits.Security.Room, &Room{})
 	limited.room, limited.mu = room, &room.mu
 	room.mu.Lock()
@@ -48,11 +51,15 @@ func Limit(l net.Listener, limits Limits) net.Listener {
 	if report := limits.Security.Limited; report != nil {
 		report(limited.occupancy)
 	}
-	return limited
+	return func(l net.Listener) net.Listener { return &limitedListener{l, limited} }
+}
+
+type limitedListener struct {
+	net.Listener
+	*limiter
 }
 
 type limiter struct {
-	net.Listener
 	Limits
 
 	room *Room
@@ -93,13 +100,13 @@ type conn struct {
 }
 
 // Accept implements net.Listener.
-func (l *limiter) Accept() (net.Conn, error) {
+func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		raw, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
-		c := &conn{Conn: raw, limiter: l, address: Origin{Remote: raw.RemoteAddr().String()}.Network(), closed: make(chan struct{})}
+		c := &conn{Conn: raw, limiter: l.limiter, address: Origin{Remote: raw.RemoteAddr().String()}.Network(), closed: make(chan struct{})}
 		if l.Security.Enabled() {
 			l.acceptPending(c)
 			return c, nil

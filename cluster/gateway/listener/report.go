@@ -20,6 +20,8 @@ const (
 	Handshake       Reason = "handshake"  // the TLS handshake failed in another way
 	Unauthenticated Reason = "no_login"   // the client sent a request before it had authenticated
 	Unreadable      Reason = "unreadable" // the client does not speak the listener's protocol
+	NoUpgrade       Reason = "no_upgrade" // the client of a WebSocket listener did not complete its HTTP request in time
+	ForeignOrigin   Reason = "origin"     // a browser's page whose origin is not allowed
 )
 
 // reportsPerMinute bounds the log lines of each reason. Any client that reaches a listener can cause them.
@@ -35,6 +37,8 @@ var reports = map[Reason]string{
 	Handshake:       "TLS handshake failed",
 	Unauthenticated: "a client sent a request without authentication",
 	Unreadable:      "connection closed before authentication: it does not speak the listener's protocol",
+	NoUpgrade:       "connection closed: no WebSocket handshake in time; this listener needs a ws:// or wss:// URL",
+	ForeignOrigin:   "connection closed: the origin of the page is not allowed",
 }
 
 // Report returns a function for Security.Rejected that logs each reason at most reportsPerMinute times a minute.

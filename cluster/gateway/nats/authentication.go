@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/http"
 	"os"
 	"time"
 
@@ -28,19 +29,27 @@ type authResult struct {
 	early     []byte // bytes that the client sent after its CONNECT
 }
 
-// enter performs the TLS handshake and authentication, before the connection's writer runs. If that fails, the connection is
-// closed. It returns nil then, and on a listener without authentication.
-func (c *conn) enter() *authResult {
+// begin does all that precedes the connection's reader and writer, within a deadline. It returns the result of any authentication.
+func (c *conn) begin() *authResult {
 	until := time.Now().Add(min(c.s.o.ConnectTimeout, listener.AuthTimeout-authDeadlineMargin))
+	_ = c.socket.SetDeadline(until)
+	defer func() { _ = c.socket.SetWriteDeadline(time.Time{}) }() // if this fails, so does the next write
+	switch {
+	case c.ended(): // the deadline may have replaced the one that end has set
+	case c.s.o.Security.Enabled():
+		return c.enter(until)
+	case !c.webSocket || c.upgrade():
+		c.sayInfo(c.s.addresses(false))
+	}
+	return nil
+}
+
+// enter performs the handshakes and authentication, before the connection's writer runs. If that fails, the connection is
+// closed. It returns nil then, and on a listener without authentication.
+func (c *conn) enter(until time.Time) *authResult {
 	ctx, cancel := context.WithDeadline(c.s.authCtx, until)
 	defer cancel()
-	_ = c.socket.SetDeadline(until)
-	if c.ended() { // the deadline may have replaced the one that end has set
-		return nil
-	}
-	preAuthInfo := c.s.preAuthInfo()
-	if _, err := c.nc.Write(nats.AppendInfo(nil, &preAuthInfo)); err != nil {
-		c.end(CauseClient, nil)
+	if !c.webSocket && !c.greet() {
 		return nil
 	}
 	origin := listener.Origin{Door: listenerName, Remote: c.remote}
@@ -48,6 +57,9 @@ func (c *conn) enter() *authResult {
 		if origin.TLS = c.secure(ctx); origin.TLS == nil {
 			return nil
 		}
+	}
+	if c.webSocket && (!c.upgrade() || !c.greet()) {
+		return nil
 	}
 	var in *authResult
 	if c.s.o.Security.Authenticator != nil {
@@ -70,6 +82,16 @@ func (c *conn) enter() *authResult {
 	return in
 }
 
+// greet sends the first INFO, or closes the connection and returns false.
+func (c *conn) greet() bool {
+	preAuthInfo := c.s.preAuthInfo()
+	if _, err := c.nc.Write(nats.AppendInfo(nil, &preAuthInfo)); err != nil {
+		c.end(CauseClient, nil)
+		return false
+	}
+	return true
+}
+
 // preAuthInfo returns the INFO for unauthenticated clients: what they need to build their CONNECT, and no name or address. In
 // particular it omits the cluster ID, with which an attacker could distinguish SCRAM's fake salts from those of real users.
 func (s *server) preAuthInfo() nats.Info {
@@ -84,6 +106,10 @@ func (s *server) preAuthInfo() nats.Info {
 func (c *conn) secure(ctx context.Context) *tls.ConnectionState {
 	secure, _, err := c.s.o.Security.Secure(ctx, c.socket)
 	switch {
+	case errors.Is(err, listener.ErrPlainText) && c.webSocket:
+		c.respondHTTP(http.StatusBadRequest, err)
+		c.end(CauseLogin, nil)
+		return nil
 	case errors.Is(err, listener.ErrPlainText):
 		c.end(CauseLogin, nats.ErrPlainText)
 		return nil
@@ -153,6 +179,9 @@ func (c *conn) readConnect(origin listener.Origin) (login nats.Login, early []by
 		case errors.Is(failure, os.ErrDeadlineExceeded) && !c.ended():
 			e.Reject(c.remote, listener.Late, nil)
 			c.end(CauseTimeout, nats.ErrNoConnect)
+		case errors.As(failure, &frameError{}):
+			e.Reject(c.remote, listener.Unreadable, failure)
+			c.end(CauseMalformed, nil)
 		case failure != nil:
 			c.end(CauseClient, nil)
 		default:

@@ -34,11 +34,14 @@ var (
 type conn struct {
 	s      *server
 	socket net.Conn // for deadlines, and to close it
-	nc     net.Conn // used by the reader and the writer; TLS if the listener has it
+	nc     net.Conn // used by the reader and the writer; TLS if the listener has it, and above that any frames
 	id     uint64
 	remote string
 	out    output
 	kernel *listener.Socket
+
+	webSocket bool       // it came through Options.WebSocket
+	frames    *frameConn // nil until its upgrade
 
 	requests, responses accounts
 
@@ -64,13 +67,7 @@ func newConn(s *server, nc net.Conn, id uint64) *conn {
 
 // run serves the connection until it ends, on its reader goroutine.
 func (c *conn) run(tooMany bool) Cause {
-	var in *authResult
-	if c.s.o.Security.Enabled() {
-		in = c.enter()
-		_ = c.socket.SetWriteDeadline(time.Time{}) // if this fails, so does the next write
-	} else {
-		c.sayInfo(c.s.addresses(false))
-	}
+	in := c.begin()
 	entered := !c.ended() // the listener reports failed authentications, in aggregate
 	var writer sync.WaitGroup
 	writer.Go(c.out.write)
@@ -94,6 +91,10 @@ func (c *conn) run(tooMany bool) Cause {
 	late := time.AfterFunc(max(c.s.o.WriteTimeout, c.s.o.DrainTimeout), func() { c.dropSlow(errNotReading) })
 	writer.Wait()
 	late.Stop()
+	if c.frames != nil {
+		c.frames.sendClose(c.cause)
+		c.nc = c.frames.Conn
+	}
 	if c.cause != CauseClient {
 		c.linger()
 	}
@@ -130,6 +131,15 @@ func (c *conn) end(cause Cause, why error) {
 	})
 }
 
+// endByRead ends the connection after a read has failed.
+func (c *conn) endByRead(err error) {
+	if _, refused := errors.AsType[frameError](err); refused {
+		c.end(CauseMalformed, err)
+	} else {
+		c.end(CauseClient, nil)
+	}
+}
+
 // kill is like end, but also discards pending output.
 func (c *conn) kill(cause Cause, why error) {
 	c.end(cause, why)
@@ -149,6 +159,10 @@ func (c *conn) ended() bool {
 func (c *conn) sayInfo(addresses []string) {
 	info := c.s.info
 	info.ClientID, info.ConnectURLs = c.id, addresses
+	if c.webSocket { // the addresses are those of TCP listeners
+		info.ConnectURLs = nil
+		locate(&info, c.s.o.WebSocket)
+	}
 	info.ClientIP, _, _ = net.SplitHostPort(c.remote) // empty if it has none
 	c.out.say(string(nats.AppendInfo(nil, &info)))
 	c.out.Wake()

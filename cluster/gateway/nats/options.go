@@ -3,6 +3,7 @@ package nats
 import (
 	"cmp"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
@@ -37,6 +38,10 @@ type Options struct {
 	Name, Cluster string
 	// Advertised is the "host:port" of this listener that other nodes advertise to their clients; empty advertises none.
 	Advertised string
+	// WebSocket is a second listener, whose clients speak the protocol inside WebSockets; nil means none. Serve closes it.
+	WebSocket net.Listener
+	// Origins are those whose pages may connect to WebSocket. A client that sends no origin is no browser, and needs none.
+	Origins Origins
 	// Security is the TLS and authentication that clients need; the zero value requires neither.
 	Security listener.Security
 	// Rules is the authorizer for publishing and subscribing. It is required on a listener with authentication, and unused

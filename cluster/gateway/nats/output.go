@@ -61,7 +61,7 @@ type output struct {
 	abandoned  bool     // nothing more is written either
 
 	pieces, unwritten net.Buffers // of the writer
-	joined            bool        // TLS: each write is one chunk of coalesced messages
+	joined            bool        // TLS or WebSocket: each write is one chunk of coalesced messages
 }
 
 // Deliver implements router.Output.
@@ -232,6 +232,9 @@ func (o *output) write() {
 func (o *output) writeAll(head *chunk) (err error) {
 	o.watch.Begin()
 	defer o.watch.End()
+	if frames := o.c.frames; frames != nil {
+		err = frames.sendPong()
+	}
 	for head != nil && err == nil {
 		head, err = o.writeSome(head)
 	}

@@ -86,7 +86,7 @@ func (r *reader) run(in *authResult) {
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				r.onDeadline(time.Now())
 			} else if err != nil {
-				r.c.end(CauseClient, nil)
+				r.c.endByRead(err)
 			}
 		}
 	})

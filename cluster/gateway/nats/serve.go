@@ -21,7 +21,7 @@ import (
 // maxRefusals is how many connections beyond the limit are told so at one time. Further ones are closed without a word.
 const maxRefusals = 128
 
-// server is the gateway on one listener.
+// server is the gateway of one node.
 type server struct {
 	o       Options
 	service router.Service  // nil: there is none
@@ -41,9 +41,9 @@ type server struct {
 	running sync.WaitGroup
 }
 
-// Serve takes connections from l and serves them. It blocks until ctx ends or l is closed; then it reads nothing more, closes
-// the service, writes what waits for at most DrainTimeout, ends the connections and returns when all its goroutines have ended.
-// It closes l.
+// Serve takes connections from l and from Options.WebSocket, one of which may be nil, and serves them. It blocks until ctx ends or both
+// are closed; then it reads nothing more, closes the service, writes what waits for at most DrainTimeout, ends the connections and
+// returns when all its goroutines have ended. It closes l.
 func Serve(ctx context.Context, l net.Listener, o Options) {
 	s := &server{o: o.withDefaults(), conns: map[*conn]struct{}{}, served: make(chan struct{})}
 	s.cutOffs = listener.NewCutOffLog(s.o.Logger, listenerName)
@@ -54,7 +54,8 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 	authCtx, cancelAuth := context.WithCancel(context.Background())
 	defer cancelAuth()
 	s.authCtx = authCtx
-	l = listener.Limit(l, listener.Limits{Security: o.Security, Connections: s.o.MaxConnections, Overflow: maxRefusals, Full: s.dropped})
+	limits := listener.Limits{Security: o.Security, Connections: s.o.MaxConnections, Overflow: maxRefusals, Full: s.dropped}
+	limit := listener.SharedLimit(limits)
 	if o.Security.Authenticator != nil {
 		version := o.Rules.MetadataVersion()
 		s.running.Go(func() { s.watchRights(authCtx, version) })
@@ -62,17 +63,30 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 	if o.Service != nil {
 		s.service = o.Service(s.o.Router)
 	}
-	s.info = s.describe(l.Addr())
+	if s.info = s.describe(); l != nil {
+		locate(&s.info, l)
+	}
 	s.o.Router.WatchAddresses(s.tellAddresses)
-	s.o.Router.Advertise(o.Advertised)
-	listener.Accept(ctx, l, s.open, func(err error, pause time.Duration) {
-		s.o.Logger.Warn("nats listener refuses", "err", err, "pause", pause)
-	})
-	s.o.Router.Advertise("")
+	var accepting sync.WaitGroup
+	if o.WebSocket != nil {
+		accepting.Go(func() { s.accept(ctx, limit(o.WebSocket), true) })
+	}
+	if l != nil {
+		s.o.Router.Advertise(o.Advertised)
+		s.accept(ctx, limit(l), false)
+		s.o.Router.Advertise("")
+	}
+	accepting.Wait()
 	s.drain(cancelAuth)
 }
 
-func (s *server) describe(at net.Addr) nats.Info {
+func (s *server) accept(ctx context.Context, l net.Listener, webSocket bool) {
+	listener.Accept(ctx, l, func(nc net.Conn) { s.open(nc, webSocket) }, func(err error, pause time.Duration) {
+		s.o.Logger.Warn("nats listener refuses", "err", err, "pause", pause)
+	})
+}
+
+func (s *server) describe() nats.Info {
 	info := nats.Info{
 		ServerID: rand.Text(), ServerName: s.o.Name, Cluster: s.o.Cluster, Version: Version, Protocol: 1, Go: runtime.Version(),
 		Headers: true, MaxPayload: nats.MaxPayloadBytes,
@@ -84,11 +98,15 @@ func (s *server) describe(at net.Addr) nats.Info {
 	if s.service != nil {
 		info.JetStream, info.APILevel = true, s.o.APILevel
 	}
-	if host, port, err := net.SplitHostPort(at.String()); err == nil {
+	return info
+}
+
+// locate sets the address of a listener in an INFO.
+func locate(info *nats.Info, l net.Listener) {
+	if host, port, err := net.SplitHostPort(l.Addr().String()); err == nil {
 		info.Host = host
 		info.Port, _ = strconv.Atoi(port) // clients do not need it
 	}
-	return info
 }
 
 // addresses returns the NATS addresses of the cluster, if there are or have been other nodes. Clients forget those that are left
@@ -104,7 +122,7 @@ func (s *server) addresses(always bool) []string {
 func (s *server) tellAddresses() {
 	addresses := s.addresses(true)
 	for _, c := range s.all() {
-		if c.takesInfo.Load() {
+		if c.takesInfo.Load() && !c.webSocket {
 			c.sayInfo(addresses)
 		}
 	}
@@ -117,7 +135,7 @@ func (s *server) dropped(net.Conn) {
 }
 
 // open starts a connection.
-func (s *server) open(nc net.Conn) {
+func (s *server) open(nc net.Conn, webSocket bool) {
 	tooMany := !s.o.Security.Enabled() && listener.Admit(nc) != nil // with security, Admit follows authentication
 	s.o.Observer.Opened()
 	s.mu.Lock()
@@ -125,6 +143,7 @@ func (s *server) open(nc net.Conn) {
 	s.lastID++
 	c := newConn(s, nc, s.lastID)
 	c.nc = bare(nc) // for writev and CloseWrite
+	c.webSocket = webSocket
 	s.conns[c] = struct{}{}
 	s.reading.Add(1)
 	s.running.Go(func() {

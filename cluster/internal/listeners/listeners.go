@@ -32,7 +32,7 @@ type Config struct {
 
 // Set is the client listeners of a node. A listener that is not open is nil. The start of the node sets them, one after the other.
 type Set struct {
-	Kafka, GRPC, NATS, HTTP, Postgres *Listener
+	Kafka, GRPC, NATS, NATSWebSocket, HTTP, Postgres *Listener
 
 	c     Config
 	named []*Listener // more for Kafka
@@ -93,7 +93,7 @@ func (l *Listener) close() error {
 	switch {
 	case l == nil:
 		return nil
-	case l.cancel == nil: // the start has failed before it was served
+	case l.cancel == nil: // the start has failed before it was served, or the gateway of another listener serves it
 		listener.Close(l.socket)
 		return nil
 	}
@@ -116,7 +116,7 @@ func (s *Set) serve(l *Listener, protocol string, gateway func(context.Context) 
 
 // withoutHTTP has the listeners that close first, by name.
 func (s *Set) withoutHTTP() map[string]*Listener {
-	return map[string]*Listener{"kafka": s.Kafka, "grpc": s.GRPC, "nats": s.NATS, "postgres": s.Postgres}
+	return map[string]*Listener{"kafka": s.Kafka, "grpc": s.GRPC, "nats": s.NATS, "websocket": s.NATSWebSocket, "postgres": s.Postgres}
 }
 
 // SecurityNotes lists the security warnings of the open listeners.

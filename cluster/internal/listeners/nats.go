@@ -19,7 +19,7 @@ import (
 
 // NewRouter creates the router of core NATS subjects; nil without a NATS listener. post sends to the router of another node.
 func (s *Set) NewRouter(post func(to record.MemberID, parts [][]byte, done func(error))) *router.Router {
-	if !s.c.Protection.Listener("nats").Opens() {
+	if !s.c.Protection.Listener("nats").Opens() && !s.c.Protection.Listener("websocket").Opens() {
 		return nil
 	}
 	plan := s.c.Memory.Plan
@@ -40,27 +40,40 @@ type NATSConfig struct {
 
 	Cluster, LinkAddress string // empty on a node that no other can join
 	Advertised           string // empty: derived from the listener and the link
-	Optional             bool   // the node starts although it cannot listen
+	Optional             bool   // the node starts although it cannot listen for TCP clients
+
+	Origins []string // of the pages that may open a WebSocket
 }
 
-// ServeNATS opens and serves the NATS listener, if it is configured. Call it after the other listeners are open, so that an optional
-// NATS listener does not take their address.
-func (s *Set) ServeNATS(c NATSConfig) error {
-	l, err := open(s.c.Protection.Listener("nats").Door, "")
-	if err != nil && c.Optional {
+// openNATS opens the listeners for WebSocket and TCP clients that are configured.
+func (s *Set) openNATS(optional bool) (err error) {
+	if s.NATSWebSocket, err = open(s.c.Protection.Listener("websocket").Door, ""); err != nil {
+		return err
+	}
+	s.NATS, err = open(s.c.Protection.Listener("nats").Door, "")
+	if err != nil && optional {
 		s.c.Logger.Warn("nats listener stays closed", "err", err)
 		return nil
 	}
-	if l == nil {
+	return err
+}
+
+// ServeNATS opens the NATS listeners that are configured, and serves them with one gateway. Call it after the other listeners are open,
+// so that an optional NATS listener does not take their address.
+func (s *Set) ServeNATS(c NATSConfig) error {
+	origins, err := nats.ParseOrigins(c.Origins)
+	if err != nil {
 		return err
 	}
-	s.NATS = l
+	if err := s.openNATS(c.Optional); err != nil || s.NATS == nil && s.NATSWebSocket == nil {
+		return err
+	}
 	budget := s.c.Memory
 	o := nats.Options{
 		Logger: s.c.Logger, Name: fmt.Sprintf("millstream-%d", c.Self), Router: c.Router, APILevel: jetstream.APILevel,
 		Requests: budget.Requests, Responses: budget.Responses,
 		DrainTimeout: DrainTimeout, Observer: s.c.Metrics.NATS(), Security: s.c.Protection.ForListener("nats"),
-		Cluster: c.Cluster, Advertised: cmp.Or(c.Advertised, reachable(l.Listens(), c.LinkAddress)),
+		Cluster: c.Cluster, Origins: origins,
 		// A quarter of the open files is left to the log.
 		MaxConnections: budget.Plan.Connections(nats.MemoryPerConnection, min(nats.DefaultMaxConnections, openFiles()/4*3)),
 	}
@@ -76,9 +89,16 @@ func (s *Set) ServeNATS(c NATSConfig) error {
 		actors := natsactors.Options{Actors: c.Calls, ACLs: port, Quotas: streams.Quotas, Logger: s.c.Logger}
 		return natsactors.New(jetstream.New(port, sender, streams), actors)
 	}
-	o.Security = s.c.Probes.AddListener(probe.NATS, "", l.socket, o.Security)
-	s.serve(l, "nats", func(ctx context.Context) error {
-		nats.Serve(ctx, l.socket, o)
+	if l := s.NATSWebSocket; l != nil {
+		o.WebSocket, o.Security = l.socket, s.c.Probes.AddListener(probe.NATSWebSocket, "", l.socket, o.Security)
+	}
+	var tcp net.Listener
+	if l := s.NATS; l != nil {
+		tcp, o.Security = l.socket, s.c.Probes.AddListener(probe.NATS, "", l.socket, o.Security)
+		o.Advertised = cmp.Or(c.Advertised, reachable(l.Listens(), c.LinkAddress))
+	}
+	s.serve(cmp.Or(s.NATS, s.NATSWebSocket), "nats", func(ctx context.Context) error {
+		nats.Serve(ctx, tcp, o)
 		return nil
 	})
 	return nil

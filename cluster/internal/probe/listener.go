@@ -54,7 +54,12 @@ func (p *Prober) AddListener(protocol Protocol, name string, l net.Listener, sec
 	s.title = fmt.Sprintf("the %s on %s", title, l.Addr())
 	p.subjects = append(p.subjects, &watched{Status: status, subject: s, patience: listenerRounds})
 
-	security.Limited = func(read func() listener.Occupancy) { s.slots.Store(&read) }
+	shared := security.Limited // of another listener with the same slots
+	security.Limited = func(read func() listener.Occupancy) {
+		if s.slots.Store(&read); shared != nil {
+			shared(read)
+		}
+	}
 	if security.Quotas != nil {
 		security.Quotas = exempting{security.Quotas, s}
 	}

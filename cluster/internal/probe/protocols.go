@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/http2"
@@ -26,6 +27,8 @@ var (
 	NATS     = Protocol{"nats", "NATS", askNATS}
 	HTTP     = Protocol{"http", "HTTP", askHTTP}
 	Postgres = Protocol{"postgres", "PostgreSQL", askPostgres}
+
+	NATSWebSocket = Protocol{"websocket", "NATS WebSocket", askWebSocket}
 )
 
 // clientName is what a probe calls itself where a protocol needs a name.
@@ -60,6 +63,11 @@ func askHTTP(c *conn) error {
 		return err
 	}
 	request := "GET /healthz HTTP/1.1\r\nHost: localhost\r\nUser-Agent: " + clientName + "\r\nConnection: close\r\n\r\n"
+	return askStatus(c, request, http.StatusOK, http.StatusServiceUnavailable)
+}
+
+// askStatus sends an HTTP request, and expects one of the statuses.
+func askStatus(c *conn, request string, statuses ...int) error {
 	if err := c.send([]byte(request)); err != nil {
 		return err
 	}
@@ -67,7 +75,7 @@ func askHTTP(c *conn) error {
 	if err != nil {
 		return err
 	}
-	if response.StatusCode != http.StatusOK && response.StatusCode != http.StatusServiceUnavailable {
+	if !slices.Contains(statuses, response.StatusCode) {
 		err = refusal(response.Status)
 	}
 	return cmp.Or(err, response.Body.Close())
@@ -85,6 +93,16 @@ func askNATS(c *conn) error {
 		return err
 	}
 	return awaitNATS(c, "PONG")
+}
+
+// askWebSocket opens a WebSocket. Its key is the example of RFC 6455, since no proxy's cache lies between.
+func askWebSocket(c *conn) error {
+	if err := c.secure(); err != nil {
+		return err
+	}
+	request := "GET / HTTP/1.1\r\nHost: localhost\r\nUser-Agent: " + clientName + "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
+		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+	return askStatus(c, request, http.StatusSwitchingProtocols)
 }
 
 // awaitNATS reads up to the line that begins with an operation.

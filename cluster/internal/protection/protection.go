@@ -36,7 +36,7 @@ func (l Listener) Opens() bool { return l.Door.Address != "" || l.Door.Given != 
 
 // Config is what a Protection works with. All fields are required.
 type Config struct {
-	Listeners     []Listener // all five, also those that stay closed
+	Listeners     []Listener // all of them, also those that stay closed
 	Authenticates bool
 	Login         login.Options // its credentials and rules; Open fills in the rest
 	OpenLink      bool          // other nodes can connect, and need no secret
@@ -100,7 +100,7 @@ func (p *Protection) CaughtUp() { p.caughtUp.Store(true) }
 // Quotas is the meter of all listeners.
 func (p *Protection) Quotas() *quota.Meter { return p.quotas }
 
-// Listener returns the listener with a name: "kafka", "grpc", "nats", "http" or "postgres".
+// Listener returns the listener with a name: "kafka", "grpc", "nats", "websocket", "http" or "postgres".
 func (p *Protection) Listener(name string) Listener {
 	all := p.config.Listeners
 	return all[slices.IndexFunc(all, func(l Listener) bool { return l.Name == name })]
@@ -133,8 +133,8 @@ func (p *Protection) ForListener(name string) listener.Security {
 		tell(remote, why, err)
 	}}
 	e.Room, e.ConnBytes = p.config.Room, memory.ConnectionBytes(name)
-	shares := len(p.config.Listeners)
-	if !p.Listener("postgres").Opens() { // it is closed by default, and must not cost the others their share
+	shares := len(p.config.Listeners) - 1 // the WebSocket listener uses that of NATS
+	if !p.Listener("postgres").Opens() {  // it is closed by default, and must not cost the others their share
 		shares--
 	}
 	e.PendingBytes = p.config.RequestBytes / int64(shares)

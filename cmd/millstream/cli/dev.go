@@ -33,6 +33,9 @@ func (s *shell) devCommand() *urfave.Command {
 				Usage: "`ADDRESS` of the gRPC listener, or nothing; a free port as with kafka"},
 			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
 				Usage: "`ADDRESS` of the NATS listener, or nothing; it stays closed if the default one is in use"},
+			&urfave.StringFlag{Name: "nats-websocket", Aliases: []string{"nats-websocket-listen"},
+				Usage: "serve NATS clients over WebSocket on `ADDRESS`, such as 127.0.0.1:9222"},
+			&urfave.StringFlag{Name: "nats-websocket-origins", Usage: "let the web pages of these `ORIGINS` connect to it, with commas"},
 			&urfave.StringFlag{Name: "postgres", Aliases: []string{"postgres-listen"}, Value: defaultPostgres,
 				Usage: "`ADDRESS` of the PostgreSQL listener, or nothing; a free port as with kafka"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
@@ -67,6 +70,7 @@ func (s *shell) dev(c *urfave.Context) error {
 	if c.Int("nodes") > 1 {
 		maps.Copy(given, givenS3)
 		given[objectStoreKey], given[backupURLKey], given[takeOverKey] = objects, c.String("backup-url"), c.String(takeOverFlag)
+		given[originsKey] = c.String("nats-websocket-origins")
 		return s.devNodes(c, given)
 	}
 	begin := time.Now()
@@ -120,6 +124,7 @@ func (s *shell) devConfig(c *urfave.Context) cluster.Config {
 	return cluster.Config{
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
 		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"), Postgres: c.String("postgres"),
+		NATSWebSocket: c.String("nats-websocket"), NATSWebSocketOrigins: splitList(c.String("nats-websocket-origins")),
 		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(), SQL: allSQL(), Filter: expression.Filter,
 		Decode: schemaconvert.Decoder,
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
@@ -205,6 +210,9 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 	}
 	if addr := m.NATSAddr(); addr != "" {
 		s.notef("  NATS   %s", addr)
+	}
+	if addr := m.NATSWebSocketAddr(); addr != "" {
+		s.notef("  NATS   %s%s", strings.Replace(scheme(config.Security.TLS.Cert != ""), "http", "ws", 1), addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
 		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /api/v1/topics  /subjects (schemas)  /query (SQL)  /connectors",

@@ -35,17 +35,17 @@ const (
 
 // node is one node of `dev --nodes`, which runs in its own process.
 type node struct {
-	s                       *shell
-	program                 string
-	number                  int
-	dir                     string
-	link, kafka, grpc, http string // addresses
-	nats, postgres          string // empty: no such listener
-	join                    string // link addresses of the nodes to join; not needed once the directory belongs to a cluster
-	known                   bool   // the directory belongs to a cluster
-	sqlFile                 string // empty: none
-	insecure, verbose       bool
-	clusterSize             int // how many nodes divide the container's memory
+	s                         *shell
+	program                   string
+	number                    int
+	dir                       string
+	link, kafka, grpc, http   string // addresses
+	nats, webSocket, postgres string // empty: no such listener
+	join                      string // link addresses of the nodes to join; not needed once the directory belongs to a cluster
+	known                     bool   // the directory belongs to a cluster
+	sqlFile                   string // empty: none
+	insecure, verbose         bool
+	clusterSize               int // how many nodes divide the container's memory
 
 	shared map[string]string // further settings, by their keys
 
@@ -129,7 +129,7 @@ func (n *node) environment() (env []string) {
 	all := map[string]string{
 		"data": n.dir, "kafka.listen": n.kafka, "grpc.listen": n.grpc, "http.listen": n.http, "link.listen": n.link, "join": n.join,
 		natsKey: n.nats, "insecure": strconv.FormatBool(n.insecure), "topics.auto_create": "true", "log.level": level, "log.format": "text",
-		sqlFileKey: n.sqlFile, postgresKey: n.postgres,
+		sqlFileKey: n.sqlFile, postgresKey: n.postgres, webSocketKey: n.webSocket,
 	}
 	maps.Copy(all, n.shared)
 	for key, value := range all {
@@ -156,6 +156,9 @@ func (n *node) doors() string {
 		if d.at != "" {
 			all = append(all, d.name+" "+d.at)
 		}
+	}
+	if n.webSocket != "" {
+		all = append(all, "NATS ws://"+n.webSocket)
 	}
 	if n.postgres != "" {
 		all = append(all, psqlCommand(n.postgres, false))

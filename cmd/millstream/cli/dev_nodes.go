@@ -131,7 +131,7 @@ func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 		return nil, err
 	}
 	doors := map[string][]string{}
-	for _, door := range []string{"kafka", "grpc", "http", "postgres"} {
+	for _, door := range []string{"kafka", "grpc", "http", "postgres", "nats-websocket"} {
 		if doors[door], err = s.spread(c.String(door), count, c.IsSet(door)); err != nil {
 			return nil, err
 		}
@@ -149,7 +149,7 @@ func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 		n := &node{
 			s: s, program: program, number: i + 1, dir: filepath.Join(dir, strconv.Itoa(i+1)), link: links[i],
 			kafka: doors["kafka"][i], grpc: doors["grpc"][i], nats: doors["nats"][i], http: doors["http"][i],
-			postgres: doors["postgres"][i], sqlFile: c.String("sql-file"), clusterSize: count,
+			postgres: doors["postgres"][i], webSocket: doors["nats-websocket"][i], sqlFile: c.String("sql-file"), clusterSize: count,
 			insecure: c.Bool("insecure"), verbose: c.Bool("verbose"), ready: make(chan struct{}), ended: make(chan struct{}),
 		}
 		_, _, err := cluster.Identify(n.dir)

@@ -28,7 +28,8 @@ var (
 	// nodeGroups are for the commands that run a node.
 	nodeGroups = []optionGroup{
 		{"CLUSTER", "join link-* rack"},
-		{"LISTENERS", "listen kafka kafka-* grpc grpc-* nats nats-* postgres postgres-* http http-*"},
+		{"LISTENERS", "listen kafka kafka-* grpc grpc-* nats nats-listen nats-advertise nats-tls-* postgres postgres-* http http-*"},
+		{"NATS OVER WEBSOCKET", "nats-websocket*"},
 		{"SECURITY", "insecure secure secure-dir tls-* security-*"},
 		{"OAUTH", "oauth-*"},
 		{"TOPICS, GROUPS AND TRANSACTIONS", "topics-* groups-* transactions-*"},

@@ -126,6 +126,7 @@ func hostsOf(m *cluster.Config) []string {
 	}
 	addresses := []string{
 		m.AdvertisedKafka, m.AdvertisedLink, m.AdvertisedHTTP, m.AdvertisedGRPC, m.AdvertisedNATS, m.Kafka, m.GRPC, m.NATS, m.HTTP, m.Postgres,
+		m.NATSWebSocket,
 	}
 	for _, l := range m.KafkaListeners {
 		addresses = append(addresses, l.Address, l.Advertised)

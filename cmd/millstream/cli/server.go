@@ -112,8 +112,8 @@ func notStarted(ctx context.Context, err error) error {
 	f := fail(exitFailure, "the node did not start").because("%v", err)
 	if addressTaken(err) {
 		f.code = exitConflict
-		f = f.hint("free the port, or name another address: dev has --kafka, --grpc, --nats, --postgres and --http, " +
-			"server --kafka-listen, --grpc-listen, --nats-listen, --postgres-listen, --http-listen and --link-listen")
+		f = f.hint("free the port, or name another address: dev has --kafka, --grpc, --nats, --nats-websocket, --postgres and --http, " +
+			"server --kafka-listen, --grpc-listen, --nats-listen, --nats-websocket-listen, --postgres-listen, --http-listen and --link-listen")
 	}
 	return f
 }

@@ -62,6 +62,12 @@ const defaultNATS = "127.0.0.1:4222"
 // beside another member, or a NATS server.
 const natsKey = "nats.listen"
 
+// The settings of the WebSocket listener for NATS clients.
+const (
+	webSocketKey = "nats.websocket_listen"
+	originsKey   = "nats.websocket_origins"
+)
+
 // The setting of the PostgreSQL listener, and its address in dev. The port is not 5432, where the captured database often is.
 const (
 	postgresKey     = "postgres.listen"
@@ -77,6 +83,11 @@ const secretKey = "link.secret"
 // settings is every key, in the order in which it is printed.
 var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings, objectStoreSettings, s3Settings,
 	backupSettings, sqlSettings, connectSettings))
+
+// splitList returns the entries of a setting that has commas or spaces between them.
+func splitList(v string) []string {
+	return strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
+}
 
 // placeSettings say where a member is.
 var placeSettings = []setting{
@@ -117,6 +128,13 @@ var placeSettings = []setting{
 		}},
 	textSetting("nats.advertise", "address that NATS clients are told; empty is the one listened on",
 		func(c *serverConfig) *string { return &c.member.AdvertisedNATS }),
+	textSetting(webSocketKey, "address of the WebSocket listener for NATS clients, such as 127.0.0.1:9222; empty closes it",
+		func(c *serverConfig) *string { return &c.member.NATSWebSocket }),
+	{originsKey, "", "origins of the web pages that may connect to it, with commas; empty is none",
+		func(c *serverConfig, v string) error {
+			c.member.NATSWebSocketOrigins = splitList(v)
+			return nil
+		}},
 	textSetting(postgresKey, "address of the PostgreSQL listener, such as "+defaultPostgres+"; empty closes it",
 		func(c *serverConfig) *string { return &c.member.Postgres }),
 	{"http.listen", defaultHTTP, "address of SQL, connectors, the schema registry, metrics, health and profiles; empty closes it",
@@ -131,12 +149,12 @@ var placeSettings = []setting{
 		}},
 	{"http.hosts", "", "host names of the HTTP listener beside addresses and localhost, with commas; empty is any, or none on loopback",
 		func(c *serverConfig, v string) error {
-			c.member.HTTPHosts = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
+			c.member.HTTPHosts = splitList(v)
 			return nil
 		}},
 	{"join", "", "link addresses of a cluster's nodes, with commas; a new node joins them, or founds the cluster with them",
 		func(c *serverConfig, v string) error {
-			c.member.Join = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
+			c.member.Join = splitList(v)
 			return nil
 		}},
 	{"link.listen", "", "address for other nodes; empty keeps the node alone, or is " + cluster.DefaultLink + " with join",

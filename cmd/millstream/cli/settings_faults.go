@@ -6,7 +6,7 @@ import "strings"
 var settingOfField = map[string]string{
 	"Kafka": "kafka.listen", "AdvertisedKafka": "kafka.advertise", "KafkaListeners": "kafka.listeners",
 	"GRPC": "grpc.listen", "AdvertisedGRPC": "grpc.advertise",
-	"NATS": natsKey, "AdvertisedNATS": "nats.advertise",
+	"NATS": natsKey, "AdvertisedNATS": "nats.advertise", "NATSWebSocket": webSocketKey, "NATSWebSocketOrigins": originsKey,
 	"HTTP": "http.listen", "AdvertisedHTTP": "http.advertise", "HTTPHosts": "http.hosts",
 	"Postgres": postgresKey,
 	"Link":     "link.listen", "AdvertisedLink": "link.advertise", "Join": "join", "Rack": "rack",

@@ -172,7 +172,7 @@ func spreadListen(all []origin) error {
 	used := false
 	for i, o := range all {
 		own, port, err := net.SplitHostPort(o.given)
-		if err != nil || !slices.Contains([]string{"kafka.listen", "grpc.listen", natsKey, postgresKey, "http.listen"}, o.key) {
+		if err != nil || !slices.Contains([]string{"kafka.listen", "grpc.listen", natsKey, webSocketKey, postgresKey, "http.listen"}, o.key) {
 			continue
 		}
 		if own == "" || o.from == defaultLayer {

@@ -13,6 +13,8 @@ grpc:
 nats:
   listen: 127.0.0.1:4222
   advertise: ""
+  websocket_listen: ""
+  websocket_origins: ""
 postgres:
   listen: ""
 http:
