@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -183,19 +184,20 @@ func (s webServer) checkHandshake(ctx context.Context, t *testing.T) {
 			continue
 		}
 		succeed(t, err)
-		var first ws.Frame
+		var from io.Reader = conn
 		if early != nil {
-			first, err = ws.ReadFrame(early)
-		} else {
-			first, err = ws.ReadFrame(conn)
+			from = early
 		}
+		first, err := ws.ReadHeader(from)
+		succeed(t, err)
+		payload, err := io.ReadAll(io.LimitReader(from, first.Length))
 		var info struct {
 			TLS  bool `json:"tls_required"`
 			Auth bool `json:"auth_required"`
 		}
-		succeed(t, cmp.Or(err, json.Unmarshal(bytes.TrimPrefix(first.Payload, []byte("INFO")), &info), conn.Close()))
-		if secured := s.tls != nil; first.Header.OpCode != ws.OpBinary || info.TLS != secured || info.Auth != secured {
-			t.Errorf("the first frame is %+v with %s", first.Header, first.Payload)
+		succeed(t, cmp.Or(err, json.Unmarshal(bytes.TrimPrefix(payload, []byte("INFO")), &info), conn.Close()))
+		if secured := s.tls != nil; first.OpCode != ws.OpBinary || info.TLS != secured || info.Auth != secured {
+			t.Errorf("the first frame is %+v with %s", first, payload)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func TestListenersShareTheirRoom(t *testing.T) {
 		}
 	}
 	closed := len(slices.DeleteFunc(cheap.made, func(c *fromAddress) bool { return !c.closed }))
-	if o := listeners[costly].(*limitedListener).limiter.occupancy(); admitted != [3]int{12, 2, 0} || closed != 6 || o.Used != o.Limit {
+	if o := listeners[costly].(*limitedListener).occupancy(); admitted != [3]int{12, 2, 0} || closed != 6 || o.Used != o.Limit {
 		t.Errorf("admitted %v, closed %d, %+v", admitted, closed, o)
 	}
 }
@@ -114,7 +114,7 @@ func TestFullRoomLeavesSomeSlots(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if o := l.(*limitedListener).limiter.occupancy(); o.Used != want {
+		if o := l.(*limitedListener).occupancy(); o.Used != want {
 			t.Errorf("%+v, want %d", o, want)
 		}
 	}

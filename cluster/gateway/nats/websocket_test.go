@@ -72,11 +72,12 @@ func (c webClient) send(frames ...[]byte) { _, _ = c.conn.Write(slices.Concat(fr
 
 func (c webClient) next(want ws.OpCode) []byte {
 	c.t.Helper()
-	f, err := ws.ReadFrame(c.in)
-	if err != nil || f.Header.OpCode != want {
-		c.t.Fatalf("got a frame of type %d with %.100q, %v; want type %d", f.Header.OpCode, f.Payload, err, want)
+	h, err := ws.ReadHeader(c.in)
+	payload, _ := io.ReadAll(io.LimitReader(c.in, h.Length)) // an error leaves it short
+	if err != nil || h.OpCode != want || int64(len(payload)) != h.Length {
+		c.t.Fatalf("got the frame %+v with %.100q, %v; want type %d", h, payload, err, want)
 	}
-	return f.Payload
+	return payload
 }
 
 func (c webClient) receives(want string) {
