@@ -139,7 +139,7 @@ func (b *Broker) PurgeStream(at At, p stream.Purge, done func(stream.Removed, er
 
 // PutQueue implements Streams.
 func (b *Broker) PutQueue(at At, p stream.PutQueue, done func(stream.Put, error)) {
-	if err := b.checkDeadLetters(at, p.Config.DeadLetters); err != nil {
+	if err := cmp.Or(b.checkDeadLetters(at, p.Config.DeadLetters), checkFiltersKnown(b.Table(), p.Config)); err != nil {
 		done(stream.Put{}, err)
 		return
 	}
@@ -156,6 +156,14 @@ func (b *Broker) PutQueue(at At, p stream.PutQueue, done func(stream.Put, error)
 		done(stream.Put{}, fault.New(fault.InvalidConfig, "dead letters cannot go to topic %q: it is missing, and with "+
 			"Config.OnlyKnownTopics the node creates none", topic).WithHint("create it before the queue"))
 	})
+}
+
+// checkFiltersKnown rejects filters with which an earlier build would not load the queue. Error: fault.UnsupportedVersion.
+func checkFiltersKnown(table *placement.Table, c queue.Config) error {
+	if err := meta.KnowConsumerFeatures(table); err != nil && len(c.Filters) <= queue.MaxFilters && c.FiltersOverlap() {
+		return err
+	}
+	return nil
 }
 
 // checkDeadLetters rejects a topic that could never accept dead letters, or that would feed them back into their queue.

@@ -44,7 +44,8 @@ type QueueName struct {
 
 // QueueConfig is the settings of a queue. The zero value is a queue of all records that retries each indefinitely.
 type QueueConfig struct {
-	// Filters are key patterns, which must not overlap; none means all records. They have the syntax of NATS subjects: dots split
+	// Filters are key patterns, of which none may include another; none means all records.
+	// They have the syntax of NATS subjects: dots split
 	// a key into tokens, * matches one token, and a final > matches the rest. The empty pattern matches records without a key.
 	Filters []string
 

@@ -89,12 +89,22 @@ func checkFilters(filters []string) (wrong string) {
 			return fmt.Sprintf("%.300q is no filter", f)
 		}
 		for _, other := range filters[:i] {
-			if nats.Overlap(f, other) {
-				return fmt.Sprintf("the filters %.300q and %.300q overlap", other, f)
+			if nats.Covers(f, other) || nats.Covers(other, f) {
+				return fmt.Sprintf("one of the filters %.300q and %.300q includes the other", other, f)
 			}
 		}
 	}
 	return ""
+}
+
+// FiltersOverlap reports whether some subject passes two of the filters.
+func (c Config) FiltersOverlap() bool {
+	for i, f := range c.Filters {
+		if slices.ContainsFunc(c.Filters[:i], func(other string) bool { return nats.Overlap(f, other) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // Equal reports whether two settings mean the same. The order of filters, PausedUntil and Share do not count.

@@ -39,7 +39,7 @@ const (
 
 // Config is the settings of a queue. Zero values are the defaults. Acks, the start and Transient never change.
 type Config struct {
-	Filters []string // subjects with wildcards, which do not overlap; none: all records
+	Filters []string // subjects with wildcards, of which none includes another; none: all records
 
 	Start       Start
 	StartOffset record.Offset

@@ -265,7 +265,7 @@ func TestChecks(t *testing.T) {
 	}
 	equal(t, "a name", CheckName("Wörker_1-$"), nil)
 	for i, c := range []Config{
-		{Filters: []string{"a.*", "*.b"}}, {Filters: []string{"a..b"}}, {Filters: make([]string, MaxFilters+1)}, {Start: 9},
+		{Filters: []string{"a.*", "a.b"}}, {Filters: []string{"a..b"}}, {Filters: make([]string, MaxFilters+1)}, {Start: 9},
 		{Start: StartTime}, {StartTime: t0}, {StartOffset: 1}, {Start: StartOffset, StartOffset: -1}, {Acks: 9}, {AckWait: -1},
 		{Backoff: []time.Duration{-1}}, {Backoff: []time.Duration{1, 2}, MaxDeliveries: 1}, {MaxDeliveries: -1}, {DeadLetters: "a b"},
 		{DeadLetters: "a", Acks: AckNone}, {MaxOut: -2}, {MaxWaiting: -1}, {Idle: -1}, {Client: make([]byte, MaxClientBytes+1)},

@@ -9,6 +9,14 @@ import (
 type routes struct {
 	next map[string]*routes
 	here []*slot // whose filter ends here
+
+	visits uint64 // so far; only in the root
+}
+
+// visitID identifies one call of routes.visit.
+type visitID struct {
+	root   *routes
+	number uint64
 }
 
 // filtersOf returns the filters of a queue, or a match-all filter if it has none.
@@ -55,9 +63,14 @@ func (r *routes) removeAt(filter string, s *slot) {
 	}
 }
 
-// visit calls f for each queue that matches a subject, until f returns false, and reports whether it visited all. The filters of
-// one queue do not overlap, so no queue is visited twice.
+// visit calls f for each queue that matches a subject, until f returns false, and reports whether it visited all. A queue is visited
+// once, however many of its filters match. f must not begin another visit.
 func (r *routes) visit(subject string, f func(*slot) bool) bool {
+	r.visits++
+	return r.walk(visitID{r, r.visits}, subject, f)
+}
+
+func (r *routes) walk(id visitID, subject string, f func(*slot) bool) bool {
 	if len(r.next) == 0 {
 		return true
 	}
@@ -66,12 +79,15 @@ func (r *routes) visit(subject string, f func(*slot) bool) bool {
 		switch {
 		case at == nil:
 		case more && i > 0:
-			if !at.visit(rest, f) {
+			if !at.walk(id, rest, f) {
 				return false
 			}
 		default:
 			for _, s := range at.here {
-				if !f(s) {
+				if s.visited == id {
+					continue
+				}
+				if s.visited = id; !f(s) {
 					return false
 				}
 			}

@@ -26,6 +26,7 @@ type slot struct {
 	version uint64
 	takers  []*taker // in their turn
 	timer   timer
+	visited visitID // the latest
 	shareState
 
 	used   time.Time // by a worker: Config.Idle counts from here

@@ -52,7 +52,8 @@ var features = map[uint32]string{
 	versionOfWorkers:       "workers and the list of jobs",
 	versionOfHolds:         "",
 	versionOfProtection: "encrypted objects, partial backups, the record of losses, the stored backlog of blocked actors, " +
-		"schema id validation, and database types, microseconds and rebuilds in SQL",
+		"schema id validation, overlapping filters, priority groups and advisories of NATS, " +
+		"and database types, microseconds and rebuilds in SQL",
 	versionOfMirrors: "mirrors",
 	versionOfTables:  "Iceberg tables",
 }

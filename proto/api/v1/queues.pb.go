@@ -264,7 +264,7 @@ func (QueueOutcome) EnumDescriptor() ([]byte, []int) {
 // QueueConfig is the settings of a queue. Zero values are the defaults.
 type QueueConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Key patterns, which must not overlap, written as NATS subjects: "eu.*.paid", "us.>". None: all records.
+	// Key patterns, of which none includes another, written as NATS subjects: "eu.*.paid", "us.>". None: all records.
 	Filters []string `protobuf:"bytes,1,rep,name=filters,proto3" json:"filters,omitempty"`
 	// The start applies only when the queue is created.
 	Start       QueueStart `protobuf:"varint,2,opt,name=start,proto3,enum=millstream.api.v1.QueueStart" json:"start,omitempty"`

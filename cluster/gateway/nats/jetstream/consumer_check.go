@@ -172,7 +172,7 @@ func checkConsumerFilters(c *js.ConsumerConfig) error {
 		return err
 	}
 	for i, f := range filters {
-		if slices.ContainsFunc(filters[:i], func(other string) bool { return nats.Overlap(f, other) }) {
+		if slices.ContainsFunc(filters[:i], func(other string) bool { return nats.Covers(f, other) || nats.Covers(other, f) }) {
 			return &apiError{400, 10138, "consumer subject filters cannot overlap"}
 		}
 	}

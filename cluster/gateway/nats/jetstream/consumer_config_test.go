@@ -58,7 +58,7 @@ func TestConsumerRefusals(t *testing.T) {
 		`{"deliver_subject":"orders.new"}`:                     10081,
 		`{"deliver_subject":"to","flow_control":true}`:         10108,
 		`{"rate_limit_bps":1}`:                                 10086,
-		`{"filter_subjects":["orders.*","*.a"]}`:               10138,
+		`{"filter_subjects":["orders.*","orders.a"]}`:          10138,
 		`{"opt_start_seq":3}`:                                  10094,
 		`{"deliver_policy":"last_per_subject"}`:                10094,
 		`{"priority_policy":"overflow"}`:                       10012,
