@@ -45,6 +45,7 @@ type peer struct {
 	id      uint64
 	contact liveness.Contact // with its node, as of the last refresh
 	ended   incarnation      // its incarnations through this one have ended
+	seenAt  time.Time        // its last response, or the end of its presence
 	follower
 }
 
@@ -130,6 +131,9 @@ func (r *Replica) lookAt(p *peer) {
 func (r *Replica) refreshContacts() (changed bool) {
 	for _, p := range r.peers {
 		was := p.contact
+		if p.present() {
+			p.seenAt = r.now
+		}
 		r.lookAt(p)
 		if p.contact == was {
 			continue
@@ -176,6 +180,9 @@ func (r *Replica) onPeerEnded(in PeerEnded) {
 	p := r.peer(uint64(in.Replica))
 	ended := incarnation{in.Session, in.Incarnation} // without a number if only the peer's term as leader has ended
 	if ended.number != 0 && !p.hasEnded(ended) {
+		if p.present() {
+			p.seenAt = r.now
+		}
 		p.ended = ended
 		if !p.present() { // its last response must not keep it alive
 			p.heardAt = time.Time{}
@@ -278,7 +285,7 @@ func (r *Replica) onResponse(m *raftpb.Message) {
 		return
 	}
 	p := r.peer(m.From)
-	p.heardAt = r.now
+	p.heardAt, p.seenAt = r.now, r.now
 	if len(m.Context) == 0 { // a response with a context of raft had no room for a stamp, and says nothing about consumers
 		p.reads = flags&stampReads != 0
 	}

@@ -38,8 +38,11 @@ func (r *Replica) onQuery(in Query) {
 	_, producers := in.Question.(Producers)
 	_, leads := in.Question.(Leads)
 	_, erasures := in.Question.(PendingErasures)
+	_, followers := in.Question.(Followers)
 	switch {
-	case r.cfg.Machine == nil && !producers && !leads && !erasures:
+	case followers && r.leading:
+		r.reply(Reply{Req: in.Req, Base: segment.NoOffset, AppendTimeMs: -1, Answer: r.describeFollowers()})
+	case r.cfg.Machine == nil && !producers && !leads && !erasures && !followers:
 		r.refuse(in.Req, fault.New(fault.InvalidRequest, "%s has no machine that answers questions", r.cfg.Name))
 	case producers && r.lead != 0 && r.lead != uint64(r.cfg.ID) && !r.witness: // as far as it has come, as in Kafka
 		r.reply(Reply{Req: in.Req, Base: segment.NoOffset, AppendTimeMs: -1, Answer: r.answer(in.Question)})

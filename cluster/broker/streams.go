@@ -128,7 +128,14 @@ func askAwake[A any](b *Broker, s streamAt, body any, done func(streamAt, A, err
 func (b *Broker) DescribeStream(at At, q stream.Describe, done func(stream.Description, error)) {
 	askStream(b, at, q, func(d stream.Description, err error) {
 		d.FirstTime, d.LastTime = recordTime(d.FirstTime), recordTime(d.LastTime)
-		done(d, err)
+		if err != nil {
+			done(d, err)
+			return
+		}
+		b.followers(at, func(all []stream.Follower) {
+			d.Followers = all
+			done(d, nil)
+		})
 	})
 }
 

@@ -71,6 +71,16 @@ type Description struct {
 	Counts   []SubjectCount
 	Matching int // subjects, of which Counts is a page
 	Removed  []record.Offset
+
+	Followers []Follower `json:",omitempty"` // the broker adds them; none from a leader of 0.3.0
+}
+
+// Follower is a partition.Follower, by its node.
+type Follower struct {
+	Node   record.MemberID
+	InSync bool
+	Lag    uint64
+	Silent time.Duration
 }
 
 // SubjectCount is how many records a subject has.

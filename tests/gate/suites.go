@@ -321,7 +321,7 @@ func protocolSuites(z *sizes) []step {
 		{name: "fuzz/kafka", takes: 90 * time.Second, folders: []string{"cluster/gateway/kafka"}, run: func(g *gate) error {
 			return g.fuzzFolders(z.duration("SERVED_FUZZTIME", "15s", "10m"), "cluster/gateway/kafka")
 		}},
-		suite("nats/faults", 50, natsAPI+"tests/nats", nil, goTest{
+		suite("nats/faults", 110, natsAPI+"tests/nats", []string{"nats"}, goTest{
 			packages: "./tests/nats", skip: "^TestSuite$", args: []string{"-kills=" + z.count("KILLS", 8, 100), "-idle=10000", "-erase"},
 		}),
 		suite("nats/suite", 140, natsAPI+"tests/nats", nil, goTest{

@@ -101,5 +101,6 @@ type PeerInfo struct {
 	Peer    string        `json:"peer"`
 	Current bool          `json:"current"`
 	Offline bool          `json:"offline,omitempty"`
-	Active  time.Duration `json:"active"` // since it was last heard from
+	Active  time.Duration `json:"active"`        // since it was last heard from
+	Lag     uint64        `json:"lag,omitempty"` // entries of the log
 }

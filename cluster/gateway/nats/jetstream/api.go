@@ -23,6 +23,7 @@ var operations = []operation{
 	{"STREAM.DELETE.", "stream_delete", access.Delete, (*Service).deleteStream},
 	{"STREAM.INFO.", "stream_info", access.Describe, (*Service).inspectStream},
 	{"STREAM.PURGE.", "stream_purge", access.Delete, (*Service).purgeStream},
+	{"STREAM.LEADER.STEPDOWN.", "stream_leader_stepdown", access.Describe, (*Service).stepDownStream},
 	{"STREAM.MSG.GET.", "stream_msg_get", access.Read, (*Service).getMessage},
 	{"STREAM.MSG.DELETE.", "stream_msg_delete", access.Delete, (*Service).deleteMessage},
 }

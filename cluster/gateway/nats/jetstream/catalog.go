@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/nats"
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/record"
@@ -80,8 +81,8 @@ func (st *streamView) at(who caller.Who, deadline time.Time) broker.At {
 	return broker.At{Who: who, Topic: st.topic.Name, TopicID: st.topic.ID, Partition: st.partition, Deadline: deadline}
 }
 
-// cluster returns the stream's leader and replicas.
-func (s *Service) cluster(who caller.Who, st *streamView) *js.ClusterInfo {
+// cluster returns the stream's leader and replicas. followers is what the leader has reported, if it was asked.
+func (s *Service) cluster(who caller.Who, st *streamView, followers []stream.Follower) *js.ClusterInfo {
 	c := s.port.Cluster(who)
 	info := &js.ClusterInfo{Name: c.ID}
 	lead := s.port.Leader(who, broker.TopicRef{ID: st.topic.ID}, st.partition)
@@ -97,6 +98,11 @@ func (s *Service) cluster(who caller.Who, st *streamView) *js.ClusterInfo {
 			peer.Offline = peer.Offline || m.ID == replica.Member && m.Away
 		}
 		peer.Current = !peer.Offline && (lead.InSync == nil || slices.Contains(lead.InSync, replica.Member))
+		for _, f := range followers {
+			if f.Node == replica.Member {
+				peer.Current, peer.Active, peer.Lag = f.InSync, f.Silent, f.Lag
+			}
+		}
 		info.Replicas = append(info.Replicas, peer)
 	}
 	return info

@@ -21,6 +21,11 @@ func (cs *consumers) api(op string, r *request) {
 		verb, path, legacy = "CREATE", strings.TrimPrefix(path, "CREATE."), true
 	}
 	r.kind = "consumer_" + strings.ToLower(verb)
+	if path, ok := strings.CutPrefix(op, "LEADER.STEPDOWN."); ok {
+		r.kind = "consumer_leader_stepdown"
+		r.answer(cs.withConsumer(r, path, cs.stepDown))
+		return
+	}
 	switch verb {
 	case "CREATE":
 		r.answer(cs.create(r, path, legacy))
@@ -70,6 +75,7 @@ func (cs *consumers) describe(r *request, st *streamView, name string) (any, err
 	if err != nil {
 		return nil, err
 	}
+	r.askForFollowers(st)
 	return cs.info(r, st, d), nil
 }
 
@@ -85,7 +91,7 @@ func (cs *consumers) info(r *request, st *streamView, d *queue.Description) *js.
 		Stream: st.name, Name: d.Name, Created: d.Created.UTC(), Config: c.config(), TimeStamp: now.UTC(),
 		Delivered: position(d.Delivered), AckFloor: position(d.Floor),
 		NumAckPending: d.Out, NumRedelivered: d.Redelivered, NumPending: uint64(d.Pending),
-		Cluster: cs.s.cluster(r.who, st),
+		Cluster: cs.s.cluster(r.who, st, r.followers),
 	}
 	if now.Before(d.Config.PausedUntil) {
 		info.Paused, info.PauseRemaining = true, d.Config.PausedUntil.Sub(now)
@@ -192,6 +198,9 @@ func (cs *consumers) page(r *request, streamName string, whole bool) (any, error
 	found, err := call(r, st, cs.s.port.DescribeQueues, ask)
 	if err != nil {
 		return nil, err
+	}
+	if whole {
+		r.askForFollowers(st)
 	}
 	items := make([]any, len(found.Queues))
 	for i := range found.Queues {

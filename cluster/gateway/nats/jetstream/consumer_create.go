@@ -72,6 +72,9 @@ func (cs *consumers) create(r *request, path string, durable bool) (*js.Consumer
 	if c.DeliverSubject != "" && !cs.roomForPush(consumerKey{st.name, c.Name}) {
 		return nil, errNoResources.withText("%s: the cluster has %d push consumers", errNoResources.Description, maxPushed)
 	}
+	if c.Durable != "" { // the others are created often, by programs that wait for their first message
+		r.askForFollowers(st)
+	}
 	// Another client may create or delete the consumer between the lookup and the change.
 	const tries = 3
 	for try := 1; ; try++ {

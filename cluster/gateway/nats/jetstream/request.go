@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
@@ -22,6 +23,8 @@ type request struct {
 	tooNew  bool // it requires an unsupported API level
 
 	kind string // the type of the response, such as "stream_create"; the handler sets it first
+
+	followers []stream.Follower // of its stream, after askForFollowers
 }
 
 // page says which part of a list a response holds. Responses embed it.

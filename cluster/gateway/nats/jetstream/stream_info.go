@@ -54,7 +54,8 @@ func (s *Service) streamInfo(r *request, st *streamView, d *stream.Description) 
 		state.Subjects[c.Subject] = uint64(c.Records)
 	}
 	return &js.StreamInfo{
-		Config: st.settings(), Created: st.config.Created, State: state, Cluster: s.cluster(r.who, st), TimeStamp: s.wall().UTC(),
+		Config: st.settings(), Created: st.config.Created, State: state, Cluster: s.cluster(r.who, st, d.Followers),
+		TimeStamp: s.wall().UTC(),
 	}
 }
 
