@@ -51,7 +51,7 @@ func (m *Member) serveClients(context.Context) error {
 	})
 	m.serveGRPC()
 	nats := listeners.NATSConfig{
-		Self: m.id.member, Router: m.router, Port: m.port, Calls: m.calls, Ahead: m.clocks.Ahead,
+		Self: m.id.member, Router: m.router, Port: m.port, Calls: m.calls, Ahead: m.clocks.Ahead, Table: m.table.Load, Events: m.streams,
 		Advertised: m.config.AdvertisedNATS, Optional: m.config.NATSOptional, Origins: m.config.NATSWebSocketOrigins,
 	}
 	if m.config.linked() {

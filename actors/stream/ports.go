@@ -75,6 +75,8 @@ type Ports struct {
 	Count func(stream.Counts)
 	// Dropped is told of lost records, in Receive. May be nil.
 	Dropped func(stream.Drop)
+	// Events receives what has happened to queues, in Receive. May be nil.
+	Events func([]stream.Event)
 }
 
 // Kind returns the actor kind. ports is called once per incarnation; zero Ports mean that this node no longer leads the

@@ -161,6 +161,9 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 	for i := 0; s.p.Missed != nil && i < len(e.Missed); i++ {
 		s.p.Missed(e.Missed[i])
 	}
+	if s.p.Events != nil && len(e.Events) > 0 {
+		s.p.Events(e.Events)
+	}
 	if e.Stop == nil {
 		s.act(e, c.Now())
 	}

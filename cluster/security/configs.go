@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/nats"
 )
 
 // configured returns the ACL resource for a configuration. Anything but a topic or a group belongs to the cluster.
@@ -139,6 +140,11 @@ func (a authorization) needSubjects(value *string, bound []string) error {
 		}
 		if err := a.need(access.Read, access.Resource{Kind: access.Subject, Name: subject}); err != nil {
 			return err
+		}
+		if nats.CapturesAdvisories(subject) { // the stream's readers will see them, whatever their ACLs on the streams concerned
+			if err := a.need(access.Alter, theCluster); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

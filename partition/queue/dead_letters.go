@@ -74,7 +74,30 @@ func (q *Queue) exhausted(n *note) bool {
 	return q.cfg.MaxDeliveries > 0 && int(n.count) >= q.cfg.MaxDeliveries
 }
 
+// Abandoned is a record that a queue has given up, with or without a dead letter.
+type Abandoned struct {
+	Offset     record.Offset
+	Deliveries int
+	Sequence   uint64 // of its newest delivery; 0 if an earlier incarnation has made that
+	Rejected   bool   // by a worker; otherwise it has run out of deliveries
+	Reason     string // the worker's
+}
+
+// NewlyAbandoned returns the records that were given up since the last call, except by a share group. The caller owns them.
+func (q *Queue) NewlyAbandoned() []Abandoned {
+	all := q.abandoned
+	q.abandoned = nil
+	return all
+}
+
+func (q *Queue) noteAbandoned(n *note, rejected bool, reason string) {
+	if !q.Shared() {
+		q.abandoned = append(q.abandoned, Abandoned{n.offset, int(n.count), n.sequence, rejected, reason})
+	}
+}
+
 func (q *Queue) exhaust(now time.Time, n *note) {
+	q.noteAbandoned(n, false, "")
 	if q.cfg.DeadLetters == "" {
 		q.keep(now, n)
 	} else {
@@ -83,6 +106,7 @@ func (q *Queue) exhaust(now time.Time, n *note) {
 }
 
 func (q *Queue) reject(now time.Time, n *note, reason string) {
+	q.noteAbandoned(n, true, reason[:min(len(reason), MaxReasonBytes)])
 	switch {
 	case q.cfg.DeadLetters == "":
 		q.givenUp++

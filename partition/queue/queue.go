@@ -54,6 +54,7 @@ type Queue struct {
 	givenUp          int64
 	losses, reported Losses          // reported: by NewLosses, or by an earlier incarnation
 	dropped          []record.Offset // for NewlyDropped
+	abandoned        []Abandoned     // for NewlyAbandoned
 	missedState
 
 	pageTable                   pageTable

@@ -20,6 +20,7 @@ type Effects struct {
 	Buries  []Bury
 	Drops   []Drop
 	Missed  []MissedBy
+	Events  []Event
 	Counts  Counts
 
 	Wake time.Time // when the core wants a Tick; zero: never

@@ -66,6 +66,9 @@ func (c *Core) putQueue(req ReqID, p PutQueue) error {
 		}
 		p.Config.Share.Unindexed = false
 		s = c.makeQueue(p.Name, p.Config, begin)
+		if continued := p.Spread && p.Config.Transient; !continued {
+			c.report(s, Event{Kind: QueueCreated})
+		}
 	} else {
 		c.moveToIndex(s)
 		p.Config.Share = s.q.Config().Share

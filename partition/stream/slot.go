@@ -76,6 +76,8 @@ func (c *Core) drop(s *slot) {
 	c.names, s.gone = slices.Delete(c.names, i, i+1), true
 	delete(c.queues, s.name)
 	c.reportMissed(s)
+	c.reportAbandoned(s)
+	c.report(s, Event{Kind: QueueDeleted})
 	c.timers.stop(&s.timer)
 	c.unroute(s)
 	c.weight -= weightOf(s.name, s.q.Config())
@@ -162,6 +164,7 @@ func (c *Core) tend() {
 		s.q.NoteBacklog()
 		s.q.ForgetOldMisses(c.wall)
 		c.reportMissed(s)
+		c.reportAbandoned(s)
 		c.scheduleSave(s)
 	}
 	clear(c.touched)

@@ -43,7 +43,7 @@ func TestNATSKeepsUsersApart(t *testing.T) {
 	admin.next(deliveries)
 	eve.gotNothing(ears...)
 
-	events := admin.listen("$JS.EVENT.>")
+	events := admin.listen("$JS.EVENT.ADVISORY.STREAM.>")
 	if got := w.natsAs(t, "eve").ask(pulled.Reply, "+ACK"); got != "503" {
 		t.Errorf("an acknowledgement for somebody else: %s", got)
 	}

@@ -73,6 +73,7 @@ func (r *reader) connect(options nats.Connect) {
 	own := router.Own(r.who)
 	if r.who.Principal != nil {
 		r.user = &user{c: r.c, route: r.route, who: r.who, own: own, known: map[string]bool{}}
+		r.route.AllowAdvisories(r.user.mayHear)
 		r.c.user.Store(r.user)
 	}
 	if s := r.c.s; s.service != nil {
@@ -121,6 +122,10 @@ func (r *reader) publish(m *nats.Message) error {
 	}
 	if bytes.HasPrefix(m.Reply, []byte(reservedReply)) || r.user != nil && len(m.Reply) > maxReplyBytes {
 		r.refuse(nats.ReservedReply(m.Reply))
+		return nil
+	}
+	if nats.IsAdvisory(m.Subject) {
+		r.refuse(nats.DeniedPublish(m.Subject))
 		return nil
 	}
 	r.sendOK()

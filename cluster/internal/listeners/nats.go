@@ -14,6 +14,8 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/internal/calls"
 	"github.com/millstream-io/millstream/cluster/internal/probe"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -37,6 +39,8 @@ type NATSConfig struct {
 	Port   broker.Port // without the authorizer
 	Calls  *calls.Service
 	Ahead  func(time.Time) time.Duration // see clocks.Tracker.Ahead
+	Table  func() *placement.Table
+	Events jetstream.Events
 
 	Cluster, LinkAddress string // empty on a node that no other can join
 	Advertised           string // empty: derived from the listener and the link
@@ -66,6 +70,7 @@ func (s *Set) ServeNATS(c NATSConfig) error {
 		return err
 	}
 	if err := s.openNATS(c.Optional); err != nil || s.NATS == nil && s.NATSWebSocket == nil {
+		c.Events.HearEvents(nil)
 		return err
 	}
 	budget := s.c.Memory
@@ -80,7 +85,8 @@ func (s *Set) ServeNATS(c NATSConfig) error {
 	port := s.c.Protection.Guard(c.Port)
 	streams := jetstream.Options{
 		Logger: s.c.Logger, Now: s.c.Now, Unstored: s.c.Metrics.Unstored, Quotas: o.Security.Quotas,
-		Requests: budget.Requests, Responses: budget.Responses, Ahead: c.Ahead,
+		Requests: budget.Requests, Responses: budget.Responses, Ahead: c.Ahead, Events: c.Events,
+		KnowConsumerFeatures: func() error { return meta.KnowConsumerFeatures(c.Table()) },
 	}
 	if o.Security.Authenticator != nil {
 		o.Rules, streams.Unguarded = port, c.Port

@@ -71,11 +71,13 @@ type Host struct {
 	incarnations atomic.Uint64 // the last number given to an incarnation: the newest gets the cache
 	caches       caches
 	missed       missedBoard
+	events       eventRelay
 }
 
 // New registers the actor kinds.
 func New(c Config) *Host {
 	h := &Host{c: c, caches: caches{states: c.States, log: c.Logger}}
+	h.events.early = make(chan func(), maxEarlyEvents)
 	kind := streamactor.Kind(h.ports, c.Step, supervise.Task())
 	kind.Limit = maxStreams
 	c.System.Register(kind)

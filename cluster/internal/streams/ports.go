@@ -48,6 +48,7 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 		Cache:  func(wipe bool) (index.Cache, error) { return h.caches.open(id.Name, incarnation, wipe) },
 		Count:  h.c.Count,
 		Missed: func(m stream.MissedBy) { h.missed.note(leaderTerm{p.ID(), term}, m) },
+		Events: h.eventsOf(p),
 		Dropped: func(d stream.Drop) {
 			h.c.Logger.Warn("share group dropped records at its delivery limit", "group", d.Group, "topic", p.Topic().Name,
 				"partition", p.Partition().Partition, "records", len(d.Offsets), "offsets", d.Offsets[:min(len(d.Offsets), maxLoggedOffsets)])

@@ -153,6 +153,7 @@ func checkDelivery(c *js.ConsumerConfig, st *streamView) error {
 		{!nats.Literal(c.DeliverSubject), 400, 10079, "consumer deliver subject has wildcards"},
 		{!validDeliverSubject(c.DeliverSubject) || len(c.DeliverSubject)+len(c.DeliverGroup) > mostSubjectBytes,
 			400, 10112, "invalid push consumer deliver subject"},
+		{strings.HasPrefix(c.DeliverSubject, nats.AdvisoryPrefix), 400, 10112, "invalid push consumer deliver subject"},
 		{cycle, 400, 10081, "consumer deliver subject forms a cycle"},
 		{c.MaxWaiting != 0, 400, 10080, "consumer in push mode can not set max waiting"},
 		{c.MaxAckPending > 0 && c.AckPolicy == js.AckNonePolicy, 400, 10082, "consumer requires ack policy for max ack pending"},

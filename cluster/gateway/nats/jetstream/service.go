@@ -42,6 +42,11 @@ type Options struct {
 	// Unstored is called for each publish without a reply subject that its stream did not store, since nothing else reports
 	// those. Any goroutine may call it, and it must not block. May be nil.
 	Unstored func(Loss)
+
+	// Events is the source of the advisories about consumers. May be nil.
+	Events Events
+	// KnowConsumerFeatures is the function of package meta on the newest metadata. Nil: every node knows them.
+	KnowConsumerFeatures func() error
 }
 
 // Loss says why a stream did not store a publish.
@@ -82,6 +87,10 @@ type Service struct {
 	unstored  func(Loss)
 
 	consumers *consumers
+
+	knowConsumerFeatures func() error
+	captures             chan *advisory // waiting for a stream that stores them
+	uncaptured           atomic.Int64   // advisories that did not fit there, and are not logged yet
 
 	catalog    atomic.Pointer[catalog]
 	rebuilding sync.Mutex // only one goroutine builds the next catalog
@@ -124,6 +133,7 @@ func New(port Port, sender router.Sender, o Options) *Service {
 	if s.unstored == nil {
 		s.unstored = func(Loss) {}
 	}
+	s.startAdvisories(&o)
 	s.consumers = newConsumers(s)
 	return s
 }

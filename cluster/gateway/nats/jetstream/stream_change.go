@@ -51,6 +51,7 @@ func (s *Service) createStream(r *request, name string) (any, error) {
 			return nil, errNameInUse
 		}
 		if err == nil { // an empty stream need not be activated to report that
+			s.adviseOfStream(streamCreated, st)
 			return created{s.streamInfo(r, st, &stream.Description{}), true}, nil
 		}
 	}
@@ -161,6 +162,11 @@ func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo,
 	if err != nil {
 		return nil, changeError(err, errStreamUpdate)
 	}
+	if st.bound() {
+		s.adviseOfStream(streamUpdated, st)
+	} else {
+		s.adviseOfStream(streamCreated, st)
+	}
 	if st, err = s.lookup(st.name); err != nil {
 		return nil, err
 	}
@@ -230,6 +236,7 @@ func (s *Service) deleteStream(r *request, name string) (any, error) {
 	if err != nil {
 		return nil, errorOf(err, errStreamDelete)
 	}
+	s.adviseOfStream(streamDeleted, st)
 	return success{true}, nil
 }
 

@@ -34,11 +34,12 @@ type Output interface {
 
 // Conn is a connection as the router sees it. Its methods are for the connection's reader, one at a time.
 type Conn struct {
-	r      *Router
-	output Output
-	who    caller.Who
-	round  round
-	stamp  atomic.Uint64 // of the last round that delivered to it
+	r       *Router
+	output  Output
+	who     caller.Who
+	round   round
+	mayHear func(advisory *nats.Message) bool
+	stamp   atomic.Uint64 // of the last round that delivered to it
 
 	subscriptions map[string]*subscription // by ID; guarded by the router's lock, as is held
 	held          holding

@@ -15,6 +15,7 @@
 //   - A node's interest is dropped when it disconnects. The messages pending for it are bounded; the rest are dropped and
 //     counted.
 //   - An authenticated connection receives on an inbox only as part of a Scope, which is always local to its node.
+//   - Only a node publishes advisories, and the node of an authenticated subscriber decides whether it receives one.
 //   - No function of a Service except Scope.Has runs inside a call of Sender, so a service may hold its locks while it calls.
 //
 // The package must not store messages, know JetStream, or know how connections and nodes are reached.

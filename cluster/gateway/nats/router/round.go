@@ -36,16 +36,24 @@ type hop struct {
 
 // origin restricts the receivers of a message.
 type origin struct {
-	to     []byte // route sets it
-	among  *Scope
-	except *Conn
-	only   *Conn    // and only one of its subscriptions
-	remote bool     // it came from another node,
-	queues [][]byte // which has chosen these groups; sorted
+	to       []byte        // route sets it
+	advisory bool          // see Outgoing
+	guarded  *nats.Message // route sets it to a message on the subject of an advisory
+	among    *Scope
+	except   *Conn
+	only     *Conn    // and only one of its subscriptions
+	remote   bool     // it came from another node,
+	queues   [][]byte // which has chosen these groups; sorted
 }
 
 // route delivers one message, and reports whether it had a receiver.
 func (d *round) route(to []byte, m *nats.Message, from origin) (heard bool) {
+	if nats.IsAdvisory(to) {
+		if !from.advisory && !from.remote {
+			return false
+		}
+		from.guarded = &nats.Message{Subject: to, Header: m.Header}
+	}
 	d.r.mu.RLock()
 	d.found = d.r.filters.match(d.found[:0], to)
 	if len(d.found) == 0 {
@@ -175,6 +183,8 @@ func (d *round) claim(s *subscription, from *origin) bool {
 	case from.among != nil && !from.among.has(s, from.to):
 		return false
 	case s.authenticated() && from.among == nil && from.only == nil && IsInbox(from.to):
+		return false
+	case from.guarded != nil && s.authenticated() && (s.conn.mayHear == nil || !s.conn.mayHear(from.guarded)):
 		return false
 	case s.peer != nil:
 		if !from.remote {

@@ -110,7 +110,7 @@ func (r *Router) Close() {
 func (r *Router) Send(out []Outgoing) (unheard []int) {
 	d := r.rounds.Get().(*round)
 	for i := range out {
-		if !d.route(out[i].To, &out[i].Message, origin{among: out[i].Among}) {
+		if !d.route(out[i].To, &out[i].Message, origin{among: out[i].Among, advisory: out[i].Advisory}) {
 			unheard = append(unheard, i)
 		}
 	}

@@ -2,6 +2,7 @@ package router
 
 import (
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/nats"
 )
 
 // inboxPrefix starts the subjects on which clients receive replies: _INBOX.…, and by convention _INBOX_name.….
@@ -46,6 +47,10 @@ func (c *Scope) has(s *subscription, subject []byte) bool {
 
 // Identify sets the connection's identity, before its first subscription. No other connection may have the same Principal.
 func (c *Conn) Identify(who caller.Who) { c.who = who }
+
+// AllowAdvisories sets the function that decides which advisories an authenticated connection receives, before its first subscription.
+// Without it there are none. It gets their subject and header, and runs like Scope.Has.
+func (c *Conn) AllowAdvisories(mayHear func(advisory *nats.Message) bool) { c.mayHear = mayHear }
 
 // authenticated reports whether the subscription belongs to an authenticated connection.
 func (s *subscription) authenticated() bool { return s.conn != nil && s.conn.who.Principal != nil }

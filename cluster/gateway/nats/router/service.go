@@ -39,8 +39,9 @@ type Client interface {
 
 // Outgoing is a message for the subscribers of To. They see the message's own subject, or To if it has none.
 type Outgoing struct {
-	To    []byte
-	Among *Scope // nil: everybody, on all nodes
+	To       []byte
+	Among    *Scope // nil: everybody, on all nodes
+	Advisory bool   // the node itself is its author; nothing else reaches the subjects of advisories
 	nats.Message
 }
 

@@ -1,0 +1,171 @@
+package jetstream
+
+// A stream whose subjects match advisories stores them. The node that publishes an advisory appends it, as no user: the authorizer has
+// checked whoever gave the stream those subjects. Advisories wait in memory until then, and are retried under their id, so that the
+// stream's duplicate window drops a second copy.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	maxWaitingCaptures = 1 << 15 // of about 300 bytes each
+	capturesAtOnce     = 512
+	// captureTimeout is how long advisories wait for an unavailable stream. It is shorter than the default duplicate window.
+	captureTimeout = time.Minute
+)
+
+var captureBackoff = backoff.Policy{Min: firstRetry, Max: lastRetry}
+
+// capturing returns the stream that stores an advisory, or nil. With authentication its subject must name advisories, since only that
+// needs more than Read on the subject.
+func (s *Service) capturing(subject string) *streamView {
+	c := s.current()
+	if !c.storesOwn {
+		return nil
+	}
+	st := c.subjects().find([]byte(subject))
+	names := func(filter string) bool { return nats.CapturesAdvisories(filter) && nats.Match(filter, subject) }
+	if st == nil || s.guarded && !slices.ContainsFunc(st.config.Subjects, names) {
+		return nil
+	}
+	return st
+}
+
+func (s *Service) enqueueCapture(a advisory) {
+	if s.closed() {
+		s.lose([]*advisory{&a})
+		s.logUncaptured()
+		return
+	}
+	select {
+	case s.captures <- &a:
+	default:
+		s.uncaptured.Add(1)
+		s.unstored(LossUnavailable)
+	}
+}
+
+// captureAdvisories appends the waiting advisories, until the service closes and none is left.
+func (s *Service) captureAdvisories() {
+	for {
+		var batch []*advisory
+		select {
+		case a := <-s.captures:
+			batch = append(batch, a)
+		case <-s.closing:
+			s.captureLast()
+			return
+		}
+		s.captureWithRetries(s.fillCaptures(batch))
+		s.logUncaptured()
+	}
+}
+
+func (s *Service) fillCaptures(batch []*advisory) []*advisory {
+	for len(batch) < capturesAtOnce && len(s.captures) > 0 {
+		batch = append(batch, <-s.captures)
+	}
+	return batch
+}
+
+// captureLast makes one brief attempt for what waits when the service closes.
+func (s *Service) captureLast() {
+	deadline := s.now().Add(drainTimeout)
+	for len(s.captures) > 0 {
+		s.lose(s.capture(s.fillCaptures(nil), deadline))
+	}
+	s.logUncaptured()
+}
+
+func (s *Service) captureWithRetries(batch []*advisory) {
+	for delay := captureBackoff.Min; len(batch) > 0; delay = captureBackoff.Next(delay) {
+		batch = s.capture(batch, s.now().Add(leaderWait))
+		if len(batch) == 0 || s.closed() || s.wall().Sub(batch[0].Time) > captureTimeout {
+			break
+		}
+		select {
+		case <-time.After(delay):
+		case <-s.closing:
+		}
+	}
+	s.lose(batch)
+}
+
+func (s *Service) lose(batch []*advisory) {
+	s.uncaptured.Add(int64(len(batch)))
+	for range batch {
+		s.unstored(LossUnavailable)
+	}
+}
+
+func (s *Service) logUncaptured() {
+	if n := s.uncaptured.Swap(0); n > 0 {
+		s.log.Warn("advisories not stored: their stream is unavailable or too slow, or this node is stopping", "advisories", n)
+	}
+}
+
+// capture appends advisories to their streams, and returns those whose stream was unavailable.
+func (s *Service) capture(batch []*advisory, deadline time.Time) (again []*advisory) {
+	byStream := map[*streamView][]*advisory{}
+	for _, a := range batch {
+		if st := s.capturing(a.subject()); st != nil {
+			byStream[st] = append(byStream[st], a)
+		}
+	}
+	for st, all := range byStream {
+		again = append(again, s.captureIn(st, all, deadline)...)
+	}
+	return again
+}
+
+func (s *Service) captureIn(st *streamView, all []*advisory, deadline time.Time) (again []*advisory) {
+	var publish stream.Publish
+	var proposed []*advisory
+	var refusal *apiError // the last one
+	for _, a := range all {
+		var p proposal
+		m := a.message(record.Header{Key: nats.HeaderMsgID, Value: []byte(a.ID)})
+		if err := p.read(st, &m); err != nil {
+			refusal = err
+			s.unstored(LossRefused)
+			continue
+		}
+		p.Record.TimestampMs = s.wall().UnixMilli()
+		publish.Records, proposed = append(publish.Records, p.owned()), append(proposed, a)
+	}
+	for i, receipt := range s.publishAsNode(st, publish, deadline) {
+		if err := receiptError(&receipt); err != nil && err.ErrCode == errUnavailable.ErrCode {
+			again = append(again, proposed[i])
+		} else if err != nil {
+			refusal = err
+			s.unstored(LossRefused)
+		}
+	}
+	if refusal != nil {
+		s.log.Warn("advisories not stored: their stream rejects them", "stream", st.name, "err", refusal)
+	}
+	return again
+}
+
+// publishAsNode returns a receipt for each proposal. Unlike await, it waits for the deadline while the service closes.
+func (s *Service) publishAsNode(st *streamView, p stream.Publish, deadline time.Time) []stream.Receipt {
+	if len(p.Records) == 0 {
+		return nil
+	}
+	receipts, n := make(chan []stream.Receipt, 1), len(p.Records)
+	s.unguarded.Publish(st.at(caller.Local("nats"), deadline), p, func(a stream.Published, err error) {
+		if err != nil {
+			a.Receipts = slices.Repeat([]stream.Receipt{{Verdict: stream.Failed, Err: err}}, n)
+		}
+		receipts <- a.Receipts
+	})
+	return <-receipts
+}
