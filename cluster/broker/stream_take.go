@@ -125,6 +125,9 @@ func (k *takeCall) join(a stream.Taken, p *picker, err error) {
 	}
 	if len(unread) > 0 {
 		out.Ready = true
+		if out.Award != nil && len(out.Records) == 0 {
+			out.Award.PinID = "" // a new pin ends with its first delivery
+		}
 		by := k.b.by(time.Time{})
 		k.s.ref.Ask(by, streamactor.Request{Body: Unsent(k.take.Name, unread), Deadline: by}, func(any, error) {})
 	}
@@ -135,6 +138,8 @@ func (k *takeCall) join(a stream.Taken, p *picker, err error) {
 		k.done(out, nil)
 	case err != nil:
 		k.done(Taken{}, err)
+	case out.Award != nil: // the next claims must have its pin
+		k.done(out, nil)
 	default:
 		k.ask()
 	}

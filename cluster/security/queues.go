@@ -219,12 +219,14 @@ func (g *Guard) PauseQueue(at broker.At, p stream.PauseQueue, done func(queue.De
 
 // ResetQueue needs Read on the topic and on the group of the queue's name.
 func (g *Guard) ResetQueue(at broker.At, r stream.ResetQueue, done func(queue.Description, error)) {
-	more := ""
-	if r.To != nil {
+	operation, more := "reset queue", ""
+	if r.UnpinGroup != "" {
+		operation = "unpin queue"
+	} else if r.To != nil {
 		more = fmt.Sprintf(", to offset %d", *r.To)
 	}
 	ask := func(done func(queue.Description, error)) { g.port.ResetQueue(at, r, done) }
-	g.authorization(at.Who).controlQueue("reset queue", more, at, r.Name, ask, done)
+	g.authorization(at.Who).controlQueue(operation, more, at, r.Name, ask, done)
 }
 
 // Take needs Read on the topic and on the group of the queue's name.

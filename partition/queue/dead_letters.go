@@ -106,7 +106,7 @@ func (q *Queue) exhaust(now time.Time, n *note) {
 }
 
 func (q *Queue) reject(now time.Time, n *note, reason string) {
-	q.noteAbandoned(n, true, reason[:min(len(reason), MaxReasonBytes)])
+	q.noteAbandoned(n, true, strings.Clone(reason[:min(len(reason), MaxReasonBytes)]))
 	switch {
 	case q.cfg.DeadLetters == "":
 		q.givenUp++

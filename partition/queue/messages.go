@@ -65,8 +65,15 @@ const (
 	HeldMaxOut     Hold = "as many records are out as it allows"
 	HeldDelayed    Hold = "all records that wait are delayed"
 	HeldOpen       Hold = "an open transaction stands before the next records"
+	HeldPriority   Hold = "priority groups let none of those who ask have a record"
 	HeldDeadLetter Hold = "dead letters cannot be written"
 )
+
+// Pin identifies the one worker that gets a queue's records. The zero value means that none is pinned.
+type Pin struct {
+	ID    string
+	Since time.Time
+}
 
 // Description is a queue at one moment.
 type Description struct {
@@ -90,6 +97,8 @@ type Description struct {
 	MemberBusy bool `json:",omitempty"`
 	// SnapshotEnd is the offset before which a transient queue delivers only the last record of each subject; 0 once it is past those.
 	SnapshotEnd record.Offset `json:",omitempty"`
+
+	Pin Pin `json:",omitzero"` // the stream fills it in
 
 	Hold   Hold
 	Detail string // more about Hold, such as the error of the dead letters

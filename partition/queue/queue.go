@@ -109,6 +109,9 @@ func (q *Queue) Floor() Position { return q.floor }
 // Pending returns how many records were not delivered yet.
 func (q *Queue) Pending() int64 { return q.fresh + int64(q.unsent) }
 
+// Out returns how many records are delivered and not done.
+func (q *Queue) Out() int { return q.out }
+
 // Update changes the settings, except PausedUntil, to ones that have passed Validate and CheckUpdate. The queue owns them. src
 // has the new filters. The queue continues from its cursor. It forgets records that no longer match, without reporting them as
 // done, and does not go back for records that match only now; Needs is false for those. Reset goes back.

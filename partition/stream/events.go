@@ -9,6 +9,10 @@ type Event struct {
 	Queue string
 
 	Record queue.Abandoned // for RecordAbandoned
+
+	Group  string // for Pinned and Unpinned
+	PinID  string // for Pinned
+	Reason string // for Unpinned
 }
 
 // EventKind says what has happened.
@@ -19,6 +23,8 @@ const (
 	QueueCreated EventKind = iota
 	QueueDeleted           // on request, or for being idle
 	RecordAbandoned
+	Pinned
+	Unpinned
 )
 
 func (c *Core) report(s *slot, e Event) {

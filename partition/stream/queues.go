@@ -114,12 +114,17 @@ func overlap(a, b []string) bool {
 }
 
 func (c *Core) makeQueue(name string, cfg queue.Config, begin queue.Begin) *slot {
-	// The creation time distinguishes it from an earlier queue of the same name, even within one Step.
+	// The creation time distinguishes it from an earlier queue of the same name.
+	return c.enter(name, queue.New(c.uniqueTime(), cfg, c.source(cfg), begin))
+}
+
+// uniqueTime returns the time, and a later one at each call, even within one Step.
+func (c *Core) uniqueTime() time.Time {
 	c.lastMade = c.lastMade.Add(time.Nanosecond)
 	if c.lastMade.Before(c.wall) {
 		c.lastMade = c.wall
 	}
-	return c.enter(name, queue.New(c.lastMade, cfg, c.source(cfg), begin))
+	return c.lastMade
 }
 
 func (c *Core) updateQueue(s *slot, cfg queue.Config) {
@@ -167,6 +172,11 @@ func (c *Core) resetQueue(req ReqID, r ResetQueue) error {
 	if err != nil {
 		return err
 	}
+	if r.UnpinGroup != "" {
+		c.unpin(s, r.UnpinGroup, unpinnedByRequest)
+		c.reply(req, c.describeQueue(s, 0))
+		return nil
+	}
 	from := c.firstNeeded(s)
 	if err := s.q.Reset(r.To); err != nil {
 		return err
@@ -208,6 +218,12 @@ func (c *Core) describeQueue(s *slot, oldest int) queue.Description {
 	d := s.q.Describe(c.wall, oldest)
 	d.Name, d.Waiting, d.Hold = s.name, len(s.takers), c.holdOf(s, d.Hold)
 	d.Bound = slices.ContainsFunc(s.takers, func(k *taker) bool { return k.Push })
+	if s.priorities != nil {
+		d.Pin = s.priorities.pin
+		if d.Hold == queue.HeldNoTaker && len(s.takers) > 0 {
+			d.Hold = queue.HeldPriority
+		}
+	}
 	return d
 }
 

@@ -154,7 +154,7 @@ func TestInterest(t *testing.T) {
 		"ack":      func(w *world) { w.ask(Take{Name: "q", Records: 1}); w.ask(ack("q", 1)) },
 		"deleted":  func(w *world) { w.ask(DeleteQueue{"q"}) },
 		"filtered": func(w *world) { w.ask(PutQueue{Name: "q", Config: queue.Config{Filters: []string{"s.b"}}}) },
-		"skipped":  func(w *world) { w.ask(ResetQueue{"q", &w.committed}) },
+		"skipped":  func(w *world) { w.ask(ResetQueue{Name: "q", To: &w.committed}) },
 	} {
 		w := newWorld(1, &config.Stream{Retention: config.RetainInterest})
 		fill(t, w, "a")

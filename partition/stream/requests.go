@@ -193,6 +193,8 @@ type PauseQueue struct {
 type ResetQueue struct {
 	Name string
 	To   *record.Offset
+
+	UnpinGroup string `json:",omitempty"` // not empty: only the pin of this priority group is reset
 }
 
 // DescribeQueues describes one queue or, without a name, a page of all queues sorted by name. Error: fault.UnknownQueue.
@@ -219,6 +221,8 @@ type Take struct {
 	Wait    time.Duration
 	Holder  string // the worker, for descriptions
 	Push    bool   // it stands for a subscriber of a push consumer
+
+	Claims *Claims // nil without priority groups
 }
 
 // Taken is the response to Take.
@@ -230,6 +234,8 @@ type Taken struct {
 	Delivered  queue.Position // after these deliveries
 	AckWait    time.Duration  // of the queue
 	Version    uint64         // of the queue's settings: differs after each change, and for a new queue of the same name
+
+	Award *Award // if the Take has Claims
 }
 
 // Settle reports the outcomes of records to a queue. The response is Done. With Durable it comes once no later incarnation can

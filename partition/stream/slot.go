@@ -28,6 +28,7 @@ type slot struct {
 	timer   timer
 	visited visitID // the latest
 	shareState
+	priorities *priorities // nil before the first Take with Claims
 
 	used   time.Time // by a worker: Config.Idle counts from here
 	looked time.Time // by any request
@@ -160,7 +161,8 @@ func (c *Core) tend() {
 		c.countLosses(s)
 		s.touched = false
 		c.release(s.q.Done())
-		c.timers.set(&s.timer, earlier(earlier(c.own(s.q.NextTick(c.wall)), c.idleAt(s)), s.reservationEnd(c.now)))
+		next := earlier(earlier(c.own(s.q.NextTick(c.wall)), c.idleAt(s)), s.reservationEnd(c.now))
+		c.timers.set(&s.timer, earlier(next, s.priorities.nextChange()))
 		s.q.NoteBacklog()
 		s.q.ForgetOldMisses(c.wall)
 		c.reportMissed(s)

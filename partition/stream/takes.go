@@ -21,6 +21,7 @@ type taker struct {
 	req      ReqID
 	at       *slot
 	timer    timer
+	award    *Award // with Claims
 }
 
 func (c *Core) take(w *waiter, t Take) error {
@@ -29,7 +30,11 @@ func (c *Core) take(w *waiter, t Take) error {
 		return err
 	}
 	c.moveToIndex(s)
-	c.await(w, &taker{Take: t, req: w.Req, at: s}, s.q.Config().MaxWaiting)
+	k := &taker{Take: t, req: w.Req, at: s}
+	if t.Claims != nil {
+		c.openClaims(k)
+	}
+	c.await(w, k, s.q.Config().MaxWaiting)
 	return nil
 }
 
@@ -53,8 +58,15 @@ func (c *Core) await(w *waiter, k *taker, maxWaiting int) {
 
 // serveTakers delivers the available records, in turn. Each gets a share, so that one worker does not take all while others idle.
 func (c *Core) serveTakers(s *slot) {
-	for len(s.takers) > 0 && s.q.Ready(c.wall) {
-		k, taken := s.takers[0], Taken{}
+	for {
+		if s.priorities != nil {
+			c.serveClaims(s)
+		}
+		next := slices.IndexFunc(s.takers, func(k *taker) bool { return k.Claims == nil })
+		if next < 0 || !s.q.Ready(c.wall) {
+			return
+		}
+		k, taken := s.takers[next], Taken{}
 		if k.reserves {
 			if !c.grant(k) {
 				return
@@ -68,15 +80,20 @@ func (c *Core) serveTakers(s *slot) {
 			}
 			taken.Deliveries, taken.TooLarge = c.handOut(s.q, k.Take, min(k.Records, share))
 		}
-		for _, d := range taken.Deliveries {
-			c.out.Counts.Delivered++
-			if d.Count > 1 {
-				c.out.Counts.Redelivered++
-			}
-		}
-		taken.Ready = s.q.Ready(c.wall)
-		c.answer(k, taken)
+		c.deliver(k, taken)
 	}
+}
+
+// deliver responds with what was handed out.
+func (c *Core) deliver(k *taker, taken Taken) {
+	for _, d := range taken.Deliveries {
+		c.out.Counts.Delivered++
+		if d.Count > 1 {
+			c.out.Counts.Redelivered++
+		}
+	}
+	taken.Ready = k.at.q.Ready(c.wall)
+	c.answer(k, taken)
 }
 
 // handOut enforces the engine's byte limit, which does not set TooLarge.
@@ -101,6 +118,9 @@ func (c *Core) giveUp(k *taker) {
 		return
 	}
 	hold := c.holdOf(k.at, k.at.q.Hold(c.wall))
+	if hold == queue.NotHeld && k.Claims != nil {
+		hold = queue.HeldPriority
+	}
 	c.answer(k, Taken{Hold: hold, Ready: hold == queue.NotHeld})
 }
 
@@ -117,6 +137,9 @@ func (c *Core) holdOf(s *slot, h queue.Hold) queue.Hold {
 
 func (c *Core) answer(k *taker, t Taken) {
 	t.Delivered, t.AckWait, t.Version = k.at.q.Delivered(), k.at.q.Config().AckWait, k.at.version
+	if t.Award = k.award; k.Claims != nil {
+		c.closeClaims(k, len(t.Deliveries))
+	}
 	c.dismiss(k, t)
 }
 
@@ -163,6 +186,7 @@ func (c *Core) settle(req ReqID, r Settle) error {
 	c.moveToIndex(s)
 	s.used = c.now
 	c.out.Counts.Settled += len(r.Settlements)
+	c.releaseUnsentPin(s, r.Settlements)
 	if err := s.q.Settle(c.wall, r.Settlements); err != nil {
 		return err
 	}

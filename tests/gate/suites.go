@@ -328,6 +328,10 @@ func protocolSuites(z *sizes) []step {
 			packages: "./tests/nats", run: "^TestSuite$", flags: []string{"-parallel=" + strconv.Itoa(3*runtime.NumCPU())},
 			args: []string{"-suite", "-data-in=" + memoryFolder()},
 		}),
+		suite("nats/suite-three", 40, natsAPI+"tests/nats", nil, goTest{
+			packages: "./tests/nats", run: "^TestSuite$//^TestConsumer(Overflow|Pinned|Unpin|Prioritized)$",
+			args: []string{"-suite", "-suite-nodes=3"},
+		}),
 	}
 }
 

@@ -205,7 +205,7 @@ func pullStatuses(r *reader) {
 		`{"expires":3600000000001}`:          "409 Exceeded MaxRequestExpires of 1h0m0s",
 		`{"max_bytes":501}`:                  "409 Exceeded MaxRequestMaxBytes of 500",
 		`{"expires":10,"idle_heartbeat":6}`:  "400 Bad Request - heartbeat value too large",
-		`{"group":"a","min_ack_pending":10}`: "400 Bad Request - priority groups are not supported by Millstream",
+		`{"group":"a","min_ack_pending":10}`: "400 Bad Request - Not a Overflow Priority consumer",
 	} {
 		r.expect(r.pull(body), want)
 	}

@@ -21,6 +21,7 @@ import (
 var (
 	runSuite    = flag.Bool("suite", false, "run the JetStream tests of nats.go against nodes; their modules are fetched")
 	suiteBinary = flag.String("suite-binary", "", "those tests, where they are built already")
+	suiteNodes  = flag.Int("suite-nodes", 1, "the nodes that such a test gets when it asks for one server: 1 or 3")
 )
 
 // Goal: nats.go's tests of JetStream pass against nodes, except for those that testdata/left_out.txt names. Method: they are

@@ -99,7 +99,7 @@ func (s *tester) do(subject string, o order) (any, error) {
 }
 
 func (s *tester) create(o order) (any, error) {
-	n := max(o.Servers, 1)
+	n := max(o.Servers, *suiteNodes)
 	if !o.JetStream || len(o.Snippets) > 0 || n != 1 && n != 3 {
 		return nil, errors.New("a node is not configured as a nats-server is")
 	}

@@ -48,7 +48,10 @@ var natsCalls = []natsCall{
 	{"$JS.API.CONSUMER.DURABLE.CREATE.@.c3", fmt.Sprintf(natsConsumer, "c3"), access.Read, access.Read, `"name":"c3"`, natsDenied},
 	{"$JS.API.CONSUMER.RESET.@.c", `{"seq":2}`, access.Read, access.Read, `"reset_seq":2`, natsDenied},
 	{"$JS.API.CONSUMER.PAUSE.@.c", `{"pause_until":"2200-01-01T00:00:00Z"}`, access.Read, access.Read, `"paused":true`, natsDenied},
-	{"$JS.API.CONSUMER.UNPIN.@.c", "", 0, 0, "not supported", "not supported"},
+	{"$JS.API.CONSUMER.UNPIN.@.c", `{"group":"g"}`, access.Read, access.Read, "10160", natsDenied},
+	// A step-down needs Alter on the cluster too.
+	{"$JS.API.STREAM.LEADER.STEPDOWN.@", "", access.Describe, 0, "alter cluster", natsDenied},
+	{"$JS.API.CONSUMER.LEADER.STEPDOWN.@.c", "", access.Describe, access.Describe, "alter cluster", natsDenied},
 	{"$JS.API.CONSUMER.DELETE.@.c", "", access.Read, access.Delete, `"success":true`, natsDenied},
 	{"@.x", "three", access.Write, 0, `"seq":3`, "503"},
 	{"$JS.API.STREAM.UPDATE.@", `{"name":"@","subjects":["@.>"],"max_msgs":9}`, access.AlterConfigs, 0, `"max_msgs":9`, natsDenied},

@@ -16,8 +16,8 @@ const maxOldest = 10_000
 
 // holds are the reasons why a partition delivers nothing, most relevant to the whole queue first.
 var holds = []queue.Hold{
-	queue.HeldDeadLetter, queue.HeldPaused, queue.HeldMaxOut, queue.NotHeld, queue.HeldNoTaker, queue.HeldOpen,
-	queue.HeldDelayed, queue.HeldEmpty,
+	queue.HeldDeadLetter, queue.HeldPaused, queue.HeldMaxOut, queue.HeldPriority, queue.NotHeld, queue.HeldNoTaker,
+	queue.HeldOpen, queue.HeldDelayed, queue.HeldEmpty,
 }
 
 // acks maps the engine's ack policies to the client's.

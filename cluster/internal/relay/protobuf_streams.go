@@ -55,6 +55,7 @@ func queueToProto(d queue.Description) *peerv1.QueueDescription {
 		Pending: d.Pending, Delayed: int64(d.Delayed), Out: int64(d.Out), Redelivered: int64(d.Redelivered), GivenUp: d.GivenUp,
 		Waiting: int64(d.Waiting), Bound: d.Bound, Dropped: d.Dropped, Removed: d.Removed,
 		End: int64(d.End), MemberBusy: d.MemberBusy, SnapshotEnd: int64(d.SnapshotEnd), Hold: string(d.Hold), Detail: d.Detail,
+		PinId: d.Pin.ID, PinnedSince: timeToProto(d.Pin.Since),
 		Oldest: mapped(d.Oldest, func(o queue.Out) *peerv1.QueueDescription_Out {
 			return &peerv1.QueueDescription_Out{
 				Offset: int64(o.Offset), Count: int64(o.Count), Since: timeToProto(o.Since), Due: timeToProto(o.Due), Holder: o.Holder,
@@ -70,7 +71,7 @@ func queueFromProto(p *peerv1.QueueDescription) queue.Description {
 		Pending: p.Pending, Delayed: int(p.Delayed), Out: int(p.Out), Redelivered: int(p.Redelivered), GivenUp: p.GivenUp,
 		Waiting: int(p.Waiting), Bound: p.Bound, Losses: queue.Losses{Dropped: p.Dropped, Removed: p.Removed},
 		End: record.Offset(p.End), MemberBusy: p.MemberBusy, SnapshotEnd: record.Offset(p.SnapshotEnd),
-		Hold: queue.Hold(p.Hold), Detail: p.Detail,
+		Hold: queue.Hold(p.Hold), Detail: p.Detail, Pin: queue.Pin{ID: p.PinId, Since: timeFromProto(p.PinnedSince)},
 		Oldest: mapped(p.Oldest, func(o *peerv1.QueueDescription_Out) queue.Out {
 			return queue.Out{
 				Offset: record.Offset(o.Offset), Count: int(o.Count), Since: timeFromProto(o.Since), Due: timeFromProto(o.Due), Holder: o.Holder,

@@ -240,18 +240,24 @@ func (w *writer) take(q take, now time.Time) {
 	w.flag(t.Strict)
 	w.number(int64(t.Wait))
 	w.text(t.Holder)
-	w.flag(t.Push)
+	w.flagAndMore(t.Push, t.Claims != nil)
+	w.claims(t.Claims)
 }
 
 func (r *reader) take(now time.Time) take {
-	return take{call{record.MemberID(r.number()), uint64(r.number())}, r.at(now), stream.Take{
+	q := take{call{record.MemberID(r.number()), uint64(r.number())}, r.at(now), stream.Take{
 		Name: r.text(), Records: int(r.number()), Bytes: int(r.number()), Extra: int(r.number()), Strict: r.flag(),
-		Wait: time.Duration(r.number()), Holder: r.text(), Push: r.flag(),
+		Wait: time.Duration(r.number()), Holder: r.text(),
 	}}
+	push, more := r.flagAndMore()
+	if q.request.Push = push; more {
+		q.request.Claims = r.claims()
+	}
+	return q
 }
 
 func (w *writer) taken(t taken) {
-	w.flag(t.Ready)
+	w.flagAndMore(t.Ready, t.Award != nil)
 	w.flag(t.TooLarge)
 	w.text(string(t.Hold))
 	w.number(int64(t.Delivered.Next))
@@ -270,12 +276,14 @@ func (w *writer) taken(t taken) {
 		w.number(d.Pending)
 	}
 	w.records(t.Records)
+	w.award(t.Award)
 }
 
 var errUnpaired = errors.New("deliveries and records differ in number")
 
 func (r *reader) taken() (t taken) {
-	t.Ready, t.TooLarge, t.Hold = r.flag(), r.flag(), queue.Hold(r.text())
+	ready, more := r.flagAndMore()
+	t.Ready, t.TooLarge, t.Hold = ready, r.flag(), queue.Hold(r.text())
 	t.Delivered = (queue.Position{Next: record.Offset(r.number()), Sequence: uint64(r.number())})
 	if r.flag() {
 		t.Delivered.At = time.Unix(0, r.number()).UTC()
@@ -285,6 +293,9 @@ func (r *reader) taken() (t taken) {
 		return queue.Delivery{Offset: record.Offset(r.number()), Count: int(r.number()), Sequence: uint64(r.number()), Pending: r.number()}
 	})
 	t.Records = list(r, r.record)
+	if more {
+		t.Award = r.award()
+	}
 	if r.bad == nil && len(t.Records) != len(t.Deliveries) {
 		r.bad = errUnpaired
 	}

@@ -65,6 +65,15 @@ type ConsumerInfo struct {
 	PushBound      bool          `json:"push_bound,omitempty"`
 	Paused         bool          `json:"paused,omitempty"`
 	PauseRemaining time.Duration `json:"pause_remaining,omitempty"`
+
+	PriorityGroups []PriorityGroupState `json:"priority_groups,omitempty"`
+}
+
+// PriorityGroupState says which client is pinned, if any.
+type PriorityGroupState struct {
+	Group          string    `json:"group"`
+	PinnedClientID string    `json:"pinned_client_id,omitempty"`
+	PinnedTS       time.Time `json:"pinned_ts"`
 }
 
 // SequenceInfo is a position, counted in deliveries and in the stream.

@@ -2236,6 +2236,8 @@ type QueueDescription struct {
 	Hold          string                     `protobuf:"bytes,18,opt,name=hold" json:"hold,omitempty"`
 	Detail        string                     `protobuf:"bytes,19,opt,name=detail" json:"detail,omitempty"`
 	Oldest        []*QueueDescription_Out    `protobuf:"bytes,20,rep,name=oldest" json:"oldest,omitempty"`
+	PinId         string                     `protobuf:"bytes,21,opt,name=pin_id,json=pinId" json:"pin_id,omitempty"`
+	PinnedSince   *Instant                   `protobuf:"bytes,22,opt,name=pinned_since,json=pinnedSince" json:"pinned_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2406,6 +2408,20 @@ func (x *QueueDescription) GetDetail() string {
 func (x *QueueDescription) GetOldest() []*QueueDescription_Out {
 	if x != nil {
 		return x.Oldest
+	}
+	return nil
+}
+
+func (x *QueueDescription) GetPinId() string {
+	if x != nil {
+		return x.PinId
+	}
+	return ""
+}
+
+func (x *QueueDescription) GetPinnedSince() *Instant {
+	if x != nil {
+		return x.PinnedSince
 	}
 	return nil
 }
@@ -4041,7 +4057,7 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\x06oldest\x18\x05 \x01(\x03R\x06oldest\"l\n" +
 	"\x16DescribeQueuesResponse\x12<\n" +
 	"\x06queues\x18\x01 \x03(\v2$.millstream.peer.v1.QueueDescriptionR\x06queues\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x03R\x05total\"\xec\a\n" +
+	"\x05total\x18\x02 \x01(\x03R\x05total\"\xc3\b\n" +
 	"\x10QueueDescription\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06config\x18\x02 \x01(\v2\x1f.millstream.peer.v1.QueueConfigR\x06config\x125\n" +
@@ -4064,7 +4080,9 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\fsnapshot_end\x18\x11 \x01(\x12R\vsnapshotEnd\x12\x12\n" +
 	"\x04hold\x18\x12 \x01(\tR\x04hold\x12\x16\n" +
 	"\x06detail\x18\x13 \x01(\tR\x06detail\x12@\n" +
-	"\x06oldest\x18\x14 \x03(\v2(.millstream.peer.v1.QueueDescription.OutR\x06oldest\x1ag\n" +
+	"\x06oldest\x18\x14 \x03(\v2(.millstream.peer.v1.QueueDescription.OutR\x06oldest\x12\x15\n" +
+	"\x06pin_id\x18\x15 \x01(\tR\x05pinId\x12>\n" +
+	"\fpinned_since\x18\x16 \x01(\v2\x1b.millstream.peer.v1.InstantR\vpinnedSince\x1ag\n" +
 	"\bPosition\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x12R\x04next\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12+\n" +
@@ -4227,28 +4245,29 @@ var file_proto_peer_v1_relay_proto_depIdxs = []int32{
 	46, // 38: millstream.peer.v1.QueueDescription.delivered:type_name -> millstream.peer.v1.QueueDescription.Position
 	46, // 39: millstream.peer.v1.QueueDescription.floor:type_name -> millstream.peer.v1.QueueDescription.Position
 	47, // 40: millstream.peer.v1.QueueDescription.oldest:type_name -> millstream.peer.v1.QueueDescription.Out
-	26, // 41: millstream.peer.v1.QueueConfig.start_time:type_name -> millstream.peer.v1.Instant
-	26, // 42: millstream.peer.v1.QueueConfig.paused_until:type_name -> millstream.peer.v1.Instant
-	48, // 43: millstream.peer.v1.QueueConfig.share:type_name -> millstream.peer.v1.QueueConfig.Share
-	0,  // 44: millstream.peer.v1.CopyRequest.caller:type_name -> millstream.peer.v1.Caller
-	0,  // 45: millstream.peer.v1.TrimCopyRequest.caller:type_name -> millstream.peer.v1.Caller
-	49, // 46: millstream.peer.v1.ItemErrorsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	49, // 47: millstream.peer.v1.CommittedResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	5,  // 48: millstream.peer.v1.CommittedResponse.Item.offsets:type_name -> millstream.peer.v1.GroupOffset
-	49, // 49: millstream.peer.v1.EndTransactionResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	49, // 50: millstream.peer.v1.ListOffsetsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	39, // 51: millstream.peer.v1.ListOffsetsResponse.Item.tiering:type_name -> millstream.peer.v1.ListOffsetsResponse.Tiering
-	40, // 52: millstream.peer.v1.ListOffsetsResponse.Item.removals:type_name -> millstream.peer.v1.ListOffsetsResponse.Removals
-	49, // 53: millstream.peer.v1.DeleteRecordsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	49, // 54: millstream.peer.v1.FenceResponse.Item.error:type_name -> millstream.letter.v1.Refusal
-	26, // 55: millstream.peer.v1.QueueDescription.Position.at:type_name -> millstream.peer.v1.Instant
-	26, // 56: millstream.peer.v1.QueueDescription.Out.since:type_name -> millstream.peer.v1.Instant
-	26, // 57: millstream.peer.v1.QueueDescription.Out.due:type_name -> millstream.peer.v1.Instant
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	26, // 41: millstream.peer.v1.QueueDescription.pinned_since:type_name -> millstream.peer.v1.Instant
+	26, // 42: millstream.peer.v1.QueueConfig.start_time:type_name -> millstream.peer.v1.Instant
+	26, // 43: millstream.peer.v1.QueueConfig.paused_until:type_name -> millstream.peer.v1.Instant
+	48, // 44: millstream.peer.v1.QueueConfig.share:type_name -> millstream.peer.v1.QueueConfig.Share
+	0,  // 45: millstream.peer.v1.CopyRequest.caller:type_name -> millstream.peer.v1.Caller
+	0,  // 46: millstream.peer.v1.TrimCopyRequest.caller:type_name -> millstream.peer.v1.Caller
+	49, // 47: millstream.peer.v1.ItemErrorsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	49, // 48: millstream.peer.v1.CommittedResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	5,  // 49: millstream.peer.v1.CommittedResponse.Item.offsets:type_name -> millstream.peer.v1.GroupOffset
+	49, // 50: millstream.peer.v1.EndTransactionResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	49, // 51: millstream.peer.v1.ListOffsetsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	39, // 52: millstream.peer.v1.ListOffsetsResponse.Item.tiering:type_name -> millstream.peer.v1.ListOffsetsResponse.Tiering
+	40, // 53: millstream.peer.v1.ListOffsetsResponse.Item.removals:type_name -> millstream.peer.v1.ListOffsetsResponse.Removals
+	49, // 54: millstream.peer.v1.DeleteRecordsResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	49, // 55: millstream.peer.v1.FenceResponse.Item.error:type_name -> millstream.letter.v1.Refusal
+	26, // 56: millstream.peer.v1.QueueDescription.Position.at:type_name -> millstream.peer.v1.Instant
+	26, // 57: millstream.peer.v1.QueueDescription.Out.since:type_name -> millstream.peer.v1.Instant
+	26, // 58: millstream.peer.v1.QueueDescription.Out.due:type_name -> millstream.peer.v1.Instant
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_proto_peer_v1_relay_proto_init() }

@@ -17,7 +17,7 @@ import (
 
 // Events is the source of what happens to the queues of the streams that this node leads.
 type Events interface {
-	// HearEvents sets the function that receives them. It does not block.
+	// HearEvents sets the function that receives them. It does not block. Nil means that this node has no use for them.
 	HearEvents(hear func(topic string, p record.Partition, events []stream.Event))
 }
 
@@ -34,6 +34,8 @@ type advisory struct {
 	StreamSequence   uint64  `json:"stream_seq,omitempty"`
 	Deliveries       int     `json:"deliveries,omitempty"`
 	Reason           string  `json:"reason,omitempty"`
+	Group            string  `json:"group,omitempty"`
+	PinID            string  `json:"pinned_id,omitempty"`
 
 	event string // the two tokens after nats.AdvisoryPrefix
 	topic string
@@ -103,6 +105,10 @@ func advisoryOf(e *stream.Event) (a advisory) {
 		a = advisory{event: "CONSUMER.CREATED", Type: advisoryTypePrefix + "consumer_action", Action: "create"}
 	case stream.QueueDeleted:
 		a = advisory{event: "CONSUMER.DELETED", Type: advisoryTypePrefix + "consumer_action", Action: "delete"}
+	case stream.Pinned:
+		a = advisory{event: "CONSUMER.PINNED", Type: advisoryTypePrefix + "consumer_group_pinned", Group: e.Group, PinID: e.PinID}
+	case stream.Unpinned:
+		a = advisory{event: "CONSUMER.UNPINNED", Type: advisoryTypePrefix + "consumer_group_unpinned", Group: e.Group, Reason: e.Reason}
 	case stream.RecordAbandoned:
 		a = advisory{event: "CONSUMER.MAX_DELIVERIES", Type: advisoryTypePrefix + "max_deliver"}
 		if r := e.Record; r.Rejected {
@@ -121,7 +127,7 @@ func (s *Service) advise(a advisory) {
 	heard, _ := s.sender.Listening(subject)
 	captured := s.capturing(subject) != nil
 	// A node of 0.3.0 would check neither the ACLs of its subscribers nor those for capturing.
-	if !heard && !captured || s.closed() || s.knowConsumerFeatures() != nil {
+	if !heard && !captured || s.knowConsumerFeatures() != nil {
 		return
 	}
 	a.ID, a.Time = rand.Text(), s.wall().UTC()

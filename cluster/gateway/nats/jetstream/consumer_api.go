@@ -40,7 +40,7 @@ func (cs *consumers) api(op string, r *request) {
 	case "RESET":
 		r.answer(cs.withConsumer(r, path, cs.reset))
 	case "UNPIN":
-		r.fail(errNoPriorityGroups)
+		r.answer(cs.withConsumer(r, path, cs.unpin))
 	default:
 		r.kind = ""
 		r.fail(unknownAPI("CONSUMER." + op))
@@ -91,7 +91,7 @@ func (cs *consumers) info(r *request, st *streamView, d *queue.Description) *js.
 		Stream: st.name, Name: d.Name, Created: d.Created.UTC(), Config: c.config(), TimeStamp: now.UTC(),
 		Delivered: position(d.Delivered), AckFloor: position(d.Floor),
 		NumAckPending: d.Out, NumRedelivered: d.Redelivered, NumPending: uint64(d.Pending),
-		Cluster: cs.s.cluster(r.who, st, r.followers),
+		Cluster: cs.s.cluster(r.who, st, r.followers), PriorityGroups: c.groupStates(d.Pin),
 	}
 	if now.Before(d.Config.PausedUntil) {
 		info.Paused, info.PauseRemaining = true, d.Config.PausedUntil.Sub(now)

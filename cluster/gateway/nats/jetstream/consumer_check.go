@@ -20,7 +20,6 @@ var (
 	errConsumerPolicy   = &apiError{400, 10094, ""}
 	errConsumerMissing  = &apiError{400, 10149, "consumer does not exist"}
 	errInvalidReset     = &apiError{400, 10204, ""}
-	errNoPriorityGroups = errConsumerCreate.withText("priority groups are not supported by Millstream")
 )
 
 // JetStream's limits and defaults.
@@ -52,7 +51,8 @@ func validConsumerName(name string) bool { return queue.CheckName(name) == nil }
 
 // validDeliverSubject also rejects the subjects that the service itself handles.
 func validDeliverSubject(s string) bool {
-	return nats.ValidSubject(s) && !strings.HasPrefix(s, apiPrefix) && !strings.HasPrefix(s, ackPrefix) && !strings.HasPrefix(s, flowPrefix)
+	starts := func(prefix string) bool { return strings.HasPrefix(s, prefix) }
+	return nats.ValidSubject(s) && !slices.ContainsFunc([]string{apiPrefix, ackPrefix, flowPrefix, nats.AdvisoryPrefix}, starts)
 }
 
 // checkPedantic rejects settings that consumerDefaults would change, for a client in pedantic mode.
@@ -69,6 +69,7 @@ func checkPedantic(c *js.ConsumerConfig, limits js.StreamConsumerLimits) error {
 		rule(c.MaxRequestMaxBytes < 0, "max_bytes must not be negative"),
 		rule(c.IdleHeartbeat < 0, "idle_heartbeat must not be negative"),
 		rule(c.InactiveThreshold < 0, "inactive_threshold must not be negative"),
+		rule(c.PinnedTTL < 0, "priority_timeout must not be negative"),
 		rule(len(c.BackOff) > 0 && cmp.Or(c.AckWait, queue.DefaultAckWait) != c.BackOff[0], "first backoff value has to equal batch AckWait"),
 		rule(c.MaxAckPending == 0 && limits.MaxAckPending > 0, "max_ack_pending must be set if it's configured in stream limits"),
 		rule(c.InactiveThreshold == 0 && limits.InactiveThreshold > 0, "inactive_threshold must be set if it's configured in stream limits"),
@@ -84,6 +85,9 @@ func consumerDefaults(c *js.ConsumerConfig, limits js.StreamConsumerLimits) {
 	c.MaxRequestBatch, c.MaxRequestExpires = max(c.MaxRequestBatch, 0), max(c.MaxRequestExpires, 0)
 	c.MaxRequestMaxBytes = max(c.MaxRequestMaxBytes, 0)
 	c.InactiveThreshold = cmp.Or(max(c.InactiveThreshold, 0), max(limits.InactiveThreshold, 0))
+	if c.PinnedTTL = max(c.PinnedTTL, 0); c.PriorityPolicy == js.PriorityPolicyPinned {
+		c.PinnedTTL = cmp.Or(c.PinnedTTL, defaultPinnedTTL)
+	}
 	if c.Durable == "" {
 		c.InactiveThreshold = cmp.Or(c.InactiveThreshold, defaultInactiveThreshold)
 	}
@@ -153,7 +157,6 @@ func checkDelivery(c *js.ConsumerConfig, st *streamView) error {
 		{!nats.Literal(c.DeliverSubject), 400, 10079, "consumer deliver subject has wildcards"},
 		{!validDeliverSubject(c.DeliverSubject) || len(c.DeliverSubject)+len(c.DeliverGroup) > mostSubjectBytes,
 			400, 10112, "invalid push consumer deliver subject"},
-		{strings.HasPrefix(c.DeliverSubject, nats.AdvisoryPrefix), 400, 10112, "invalid push consumer deliver subject"},
 		{cycle, 400, 10081, "consumer deliver subject forms a cycle"},
 		{c.MaxWaiting != 0, 400, 10080, "consumer in push mode can not set max waiting"},
 		{c.MaxAckPending > 0 && c.AckPolicy == js.AckNonePolicy, 400, 10082, "consumer requires ack policy for max ack pending"},
@@ -200,16 +203,6 @@ func checkStart(c *js.ConsumerConfig) error {
 		return nil
 	}
 	return errConsumerPolicy.withText("consumer delivery policy is deliver %s, but optional %s", policy, wrong)
-}
-
-func checkPriority(c *js.ConsumerConfig) error {
-	if c.PriorityPolicy != js.PriorityPolicyNone {
-		return errNoPriorityGroups
-	}
-	return firstBroken([]consumerRule{
-		{len(c.PriorityGroups) > 0, 400, 10196, "consumer can not have priority groups when policy is none"},
-		{c.PinnedTTL > 0, 400, 10197, "PinnedTTL cannot be set when PriorityPolicy is none"},
-	})
 }
 
 // checkConsumerUpdate rejects changes to settings that are immutable in JetStream.

@@ -37,6 +37,10 @@ type consumerSettings struct {
 	MaxExpires time.Duration `json:"max_expires,omitempty"`
 	MaxBytes   int           `json:"max_bytes,omitempty"`
 
+	PriorityPolicy js.PriorityPolicy `json:"priority_policy,omitempty"`
+	PriorityGroups []string          `json:"priority_groups,omitempty"`
+	PinnedTTL      time.Duration     `json:"priority_timeout,omitempty"`
+
 	DeliverSubject string        `json:"deliver_subject,omitempty"`
 	DeliverGroup   string        `json:"deliver_group,omitempty"`
 	Heartbeat      time.Duration `json:"idle_heartbeat,omitempty"`
@@ -112,7 +116,7 @@ func queueConfigFor(c *js.ConsumerConfig, inboxOf string) queue.Config {
 		ReplayOriginal: c.ReplayPolicy == js.ReplayOriginalPolicy, FilterList: len(c.FilterSubjects) == 1,
 		MaxBatch: c.MaxRequestBatch, MaxExpires: c.MaxRequestExpires, MaxBytes: c.MaxRequestMaxBytes,
 		DeliverSubject: c.DeliverSubject, DeliverGroup: c.DeliverGroup, Heartbeat: c.IdleHeartbeat, FlowControl: c.FlowControl,
-		RateLimit: c.RateLimit, InboxOf: inboxOf,
+		RateLimit: c.RateLimit, InboxOf: inboxOf, PriorityPolicy: c.PriorityPolicy, PriorityGroups: c.PriorityGroups, PinnedTTL: c.PinnedTTL,
 	}
 	q := queue.Config{
 		Filters: filtersOf(c), Start: queue.Start(slices.Index(deliverPolicies, c.DeliverPolicy)),
@@ -163,6 +167,7 @@ func (c *consumer) config() js.ConsumerConfig {
 		MaxRequestMaxBytes: c.MaxBytes, InactiveThreshold: q.Idle, Replicas: c.Replicas, MemoryStorage: c.Memory || q.Transient,
 		Metadata: maps.Clone(c.Metadata), DeliverSubject: c.DeliverSubject, DeliverGroup: c.DeliverGroup,
 		FlowControl: c.FlowControl, IdleHeartbeat: c.Heartbeat,
+		PriorityPolicy: c.PriorityPolicy, PriorityGroups: c.PriorityGroups, PinnedTTL: c.PinnedTTL,
 	}
 	if !c.Ephemeral {
 		out.Durable = c.name

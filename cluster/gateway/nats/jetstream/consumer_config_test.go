@@ -61,7 +61,7 @@ func TestConsumerRefusals(t *testing.T) {
 		`{"filter_subjects":["orders.*","orders.a"]}`:          10138,
 		`{"opt_start_seq":3}`:                                  10094,
 		`{"deliver_policy":"last_per_subject"}`:                10094,
-		`{"priority_policy":"overflow"}`:                       10012,
+		`{"priority_policy":"overflow"}`:                       10159,
 		`{"metadata":{"millstream.dead_letters":"orders"}}`:    10012,
 		`{"filter_subject":"orders.a","filter_subjects":[""]}`: 10136,
 	} {

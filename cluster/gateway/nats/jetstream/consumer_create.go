@@ -69,6 +69,9 @@ func (cs *consumers) create(r *request, path string, durable bool) (*js.Consumer
 	if err := checkConsumer(c, st); err != nil {
 		return nil, err
 	}
+	if err := cs.s.knowConsumerFeatures(); err != nil && c.PriorityPolicy != js.PriorityPolicyNone {
+		return nil, errorOf(err, errConsumerCreate)
+	}
 	if c.DeliverSubject != "" && !cs.roomForPush(consumerKey{st.name, c.Name}) {
 		return nil, errNoResources.withText("%s: the cluster has %d push consumers", errNoResources.Description, maxPushed)
 	}

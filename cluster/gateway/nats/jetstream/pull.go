@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -72,7 +73,10 @@ type pull struct {
 	wait      time.Duration // as requested
 	expires   time.Time     // zero: never
 	heartbeat time.Duration // 0: none
+	priority  pullPriority
 
+	offered   uint64    // the number of the latest Take that had its claim
+	claimed   bool      // the leader has responded to such a Take
 	since     uint64    // the number of calls that its pump had started when it arrived
 	round     uint64    // the number of the call that last brought it a message
 	beat      time.Time // when the next heartbeat is due
@@ -100,10 +104,7 @@ type pullRequest struct {
 	NoWait    bool          `json:"no_wait"`
 	Expires   time.Duration `json:"expires"`
 	Heartbeat time.Duration `json:"idle_heartbeat"`
-
-	MinPending    int64  `json:"min_pending"`
-	MinAckPending int64  `json:"min_ack_pending"`
-	PinID         string `json:"id"`
+	pullPriority
 }
 
 // parsePull reads a body: JSON, the number of messages, or anything else for one message.
@@ -120,10 +121,12 @@ func parsePull(body []byte, now time.Time) (*pull, error) {
 	switch {
 	case q.Heartbeat > 0 && q.Heartbeat > q.Expires/2:
 		return nil, errors.New("heartbeat value too large")
-	case q.MinPending != 0 || q.MinAckPending != 0 || q.PinID != "":
-		return nil, errors.New("priority groups are not supported by Millstream")
+	case q.Priority < 0 || q.Priority > lowestPriority:
+		return nil, errPriorityRange
+	case len(q.Group) > maxPriorityText || len(q.PinID) > maxPriorityText: // they are kept while the pull waits
+		return nil, errors.New("group or id too long")
 	}
-	w := &pull{left: max(q.Batch, 1), bytesLeft: max(q.MaxBytes, 0), noWait: q.NoWait, wait: q.Expires}
+	w := &pull{left: max(q.Batch, 1), bytesLeft: max(q.MaxBytes, 0), noWait: q.NoWait, wait: q.Expires, priority: q.pullPriority}
 	if q.Expires != 0 {
 		w.expires = now.Add(q.Expires)
 	}
@@ -213,7 +216,9 @@ func (w *pull) rejection(c *consumer, waiting int) (s pullStatus, refused bool) 
 		return exceeded("MaxRequestExpires", c.MaxExpires), true
 	case c.MaxBytes > 0 && w.bytesLeft > c.MaxBytes:
 		return exceeded("MaxRequestMaxBytes", c.MaxBytes), true
-	case waiting >= c.queue.MaxWaiting:
+	case w.priority.unfitFor(c) != "":
+		return pullStatus{code: 400, text: "Bad Request - " + w.priority.unfitFor(c)}, true
+	case waiting >= c.queue.MaxWaiting, waiting >= maxClaims && c.PriorityPolicy != js.PriorityPolicyNone:
 		return w.tooMany(), true
 	}
 	return silence, false

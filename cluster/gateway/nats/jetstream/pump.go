@@ -2,6 +2,7 @@ package jetstream
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,7 @@ const (
 type pump struct {
 	cs      *consumers
 	key     consumerKey
+	id      uint64 // stream.Claims.Gateway
 	wake    chan struct{}
 	answers chan func()  // the continuation of the call in flight
 	mail    pumpMail     // guarded by cs.mu
@@ -60,7 +62,7 @@ type pump struct {
 	begun, answered uint64 // numbers of the latest call, and of the latest completed Take
 	pace            pace
 	memory          pumpMemory
-	full            bool // the consumer's limit of unacknowledged records is reached
+	full            bool // records wait, but for acknowledgements or for other clients
 	tight           bool // the next record may not fit into the smallest max_bytes
 
 	failingSince, retry time.Time // since when calls fail, and when to retry
@@ -80,7 +82,7 @@ type pumpMail struct {
 }
 
 func newPump(cs *consumers, key consumerKey) *pump {
-	p := &pump{cs: cs, key: key, wake: make(chan struct{}, 1), answers: make(chan func(), 1)}
+	p := &pump{cs: cs, key: key, id: rand.Uint64() | 1, wake: make(chan struct{}, 1), answers: make(chan func(), 1)}
 	if cs.s.guarded {
 		p.readers.pushTo = &router.Scope{Has: p.mayBePushed, Named: true}
 	}
@@ -134,6 +136,7 @@ func (p *pump) round() bool {
 		p.admit()
 	}
 	p.tend()
+	p.reviseClaims()
 	if p.flight == nil {
 		p.ask()
 	}

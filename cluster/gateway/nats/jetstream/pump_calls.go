@@ -22,6 +22,7 @@ const (
 type pumpCall struct {
 	cancel   func() // ends the wait of a Take
 	outdated bool   // the consumer has changed since the call began
+	claims   bool   // it is a Take with claims
 }
 
 func (f *pumpCall) cancelWait() {
@@ -156,7 +157,7 @@ func (p *pump) demand() (t stream.Take, tightest *pull) {
 	// max_bytes includes the ack subject, whose numbers are not known yet. So room is left for longer numbers, until that margin
 	// is too large; then records are taken one by one. With headers_only, the queue counts more bytes than are sent.
 	const moreDigits = 8
-	t.Bytes, t.Strict, t.Extra = tightest.bytesLeft, !p.consumer.HeadersOnly, p.nextAckBytes()+moreDigits
+	t.Bytes, t.Strict, t.Extra = tightest.bytesLeft, !p.consumer.HeadersOnly, p.nextAckBytes()+p.consumer.pinBytes()+moreDigits
 	if p.tight {
 		t.Records, t.Extra, t.Wait = 1, t.Extra-moreDigits, 0
 	}
@@ -184,6 +185,7 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 	if p.resume.possible {
 		epoch = max(epoch, p.cs.s.leaderEpoch(c.st))
 	}
+	claimants := p.claim(&t, number)
 	limited := p.fit(&t)
 	if limited {
 		tightest = nil
@@ -199,7 +201,7 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 		}
 		p.seen, p.failingSince, p.used, p.resume.epoch = true, time.Time{}, p.now, epoch
 		finish := func() {
-			p.deliver(c, &taken)
+			p.deliver(c, &taken, p.award(claimants, &taken))
 			p.releaseMemory()
 			if t.Records > 0 {
 				p.took(number, &taken, tightest)
@@ -219,6 +221,7 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 		finish()
 	})
 	f = p.flight
+	f.claims = t.Claims != nil
 	p.taking.Store(true)
 	cancel := p.cs.s.unguarded.Take(c.st.at(p.who(), p.now.Add(t.Wait+leaderTimeout)), t, done)
 	if t.Wait > 0 {
@@ -229,7 +232,7 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 // took ends the pulls that the result of a Take completes.
 func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 	empty, wasTight := len(taken.Records) == 0, p.tight
-	p.answered, p.full, p.tight = number, empty && taken.Hold == queue.HeldMaxOut, false
+	p.answered, p.full, p.tight = number, empty && (taken.Hold == queue.HeldMaxOut || taken.Hold == queue.HeldPriority), false
 	switch {
 	case !empty:
 		p.pace.delivered(p, taken)

@@ -29,7 +29,8 @@ type recipient struct {
 var outBatches = sync.Pool{New: func() any { return new(outBatch) }}
 
 // deliver distributes the records taken from c among the waiting pulls, round-robin, and releases those that reach no client.
-func (p *pump) deliver(c *consumer, taken *broker.Taken) {
+// If only is not nil, they are all for that pull.
+func (p *pump) deliver(c *consumer, taken *broker.Taken, only *pull) {
 	p.position = taken.Delivered
 	if len(taken.Records) == 0 {
 		return
@@ -40,7 +41,7 @@ func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 	sh := outBatches.Get().(*outBatch)
 	shared := 0
 	if p.consumer != nil {
-		shared = p.share(sh, taken)
+		shared = p.share(sh, taken, only)
 		p.memory.delivered += int64(sh.bytes)
 		p.pace.spent(p.now, sh.bytes, p.consumer.RateLimit)
 	}
@@ -79,15 +80,20 @@ func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 }
 
 // share assigns records to the ready pulls, round-robin, and returns how many were assigned.
-func (p *pump) share(sh *outBatch, taken *broker.Taken) (shared int) {
+func (p *pump) share(sh *outBatch, taken *broker.Taken, only *pull) (shared int) {
 	ack := nats.Ack{Stream: p.key.stream, Consumer: p.key.name}
-	turn := 0
+	turn, pulls := 0, p.pulls
+	var pin []record.Header
+	if only != nil {
+		pulls, pin = []*pull{only}, pinHeader(taken.Award.PinID)
+		p.moveToEnd(only)
+	}
 	for ; shared < len(taken.Records); shared++ {
-		m := p.message(sh, &ack, &taken.Records[shared], &taken.Deliveries[shared])
+		m := p.message(sh, &ack, &taken.Records[shared], &taken.Deliveries[shared], pin)
 		size := len(m.Subject) + len(m.Reply) + len(m.Header) + len(m.Payload)
 		var w *pull
-		for tried := 0; w == nil && tried < len(p.pulls); tried++ {
-			w, turn = p.pulls[turn], (turn+1)%len(p.pulls)
+		for tried := 0; w == nil && tried < len(pulls); tried++ {
+			w, turn = pulls[turn], (turn+1)%len(pulls)
 			if p.abandoned(w) || w.crowded.Load() || p.held(w) {
 				w = nil
 			} else if w.bytesLeft > 0 && size > w.bytesLeft {
@@ -106,9 +112,9 @@ func (p *pump) share(sh *outBatch, taken *broker.Taken) (shared int) {
 	}
 	p.appendStatuses(sh)
 	// Rotate, so that the pull whose turn is next comes first.
-	slices.Reverse(p.pulls[:turn])
-	slices.Reverse(p.pulls[turn:])
-	slices.Reverse(p.pulls)
+	slices.Reverse(pulls[:turn])
+	slices.Reverse(pulls[turn:])
+	slices.Reverse(pulls)
 	return shared
 }
 
@@ -121,12 +127,15 @@ func (p *pump) appendStatuses(sh *outBatch) {
 }
 
 // message converts a delivery to a NATS message.
-func (p *pump) message(sh *outBatch, ack *nats.Ack, r *record.Record, d *queue.Delivery) (m nats.Message) {
+func (p *pump) message(sh *outBatch, ack *nats.Ack, r *record.Record, d *queue.Delivery, pin []record.Header) (m nats.Message) {
+	if len(pin) > 0 {
+		r = withoutPinHeader(r)
+	}
 	if c := p.consumer; c.HeadersOnly {
-		m, sh.text = c.st.message(sh.text, r, numberHeader("Nats-Msg-Size", len(r.Value)))
+		m, sh.text = c.st.message(sh.text, r, append(pin, numberHeader("Nats-Msg-Size", len(r.Value)))...)
 		m.Payload = nil
 	} else {
-		m, sh.text = c.st.message(sh.text, r)
+		m, sh.text = c.st.message(sh.text, r, pin...)
 	}
 	ack.Deliveries, ack.StreamSequence, ack.ConsumerSequence = uint64(d.Count), sequenceOf(d.Offset), p.resume.base+d.Sequence
 	ack.TimeNs, ack.Pending = timeOf(r).UnixNano(), uint64(d.Pending)
