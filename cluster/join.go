@@ -56,7 +56,6 @@ func (m *Member) settle(ctx context.Context) error {
 
 // openLink connects the node with the others. The router of NATS subjects precedes the link, so that it learns of every node.
 func (m *Member) openLink() error {
-	m.router = m.listeners.NewRouter(m.peers.PostToRouter)
 	if m.peers == nil {
 		return nil
 	}

@@ -183,12 +183,13 @@ func (m *Member) openBroker() (err error) {
 
 // openStreams creates the host of streams and queues, the last of what the directory's replicas need.
 func (m *Member) openStreams() {
+	m.router = m.listeners.NewRouter(m.peers.PostToRouter)
 	m.streams = streams.New(streams.Config{
 		System: m.system, Table: m.table.Load, Replicas: m.directory.LocalReplicas, Broker: m.broker, Cluster: m.cluster,
 		States: m.storage.States, Step: m.steppers.Submit, DiskJob: m.jobs.Submit, CatchUp: m.metadata.CatchUp, Closing: m.closing,
 		CreateTopics: m.config.makesTopics(), Count: m.metrics.Streams().Count, Logger: m.config.Logger, Now: m.config.Now,
 		MaxSubjects: m.memory.Plan.Subjects(), Shortage: m.memory.Shortage, Ahead: m.clocks.Ahead,
-		KnowsClock: func() bool { return !m.config.linked() || m.clocks.Known() },
+		KnowsClock: func() bool { return !m.config.linked() || m.clocks.Known() }, Republish: m.listeners.Republisher(m.router),
 	})
 	services := directory.Services{Repairs: m.repairs, Streams: m.streams, Publish: m.metadata.Publish, Enlisting: m.transactions.Enlisting}
 	if m.peers != nil { // a nil pointer would be no nil interface

@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/partition/stream/index"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -55,6 +56,8 @@ type Ports struct {
 	// Append appends with acks=all, in the order of the calls, if the leader's term is still the activation's epoch. It owns the
 	// frame. base is that of stream.Appended. fault.NotLeader and fault.FencedLeaderEpoch end the incarnation.
 	Append func(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(base record.Offset, err error))
+	// Skip carries out stream.Effects.Skip, with the errors of Append.
+	Skip func(to record.Offset, deadline time.Time, done func(error))
 	// Trim deletes the records before an offset.
 	Trim func(to record.Offset, deadline time.Time, done func(error))
 
@@ -77,6 +80,10 @@ type Ports struct {
 	Dropped func(stream.Drop)
 	// Events receives what has happened to queues, in Receive. May be nil.
 	Events func([]stream.Event)
+	// BadSchedule is told of schedules that will not fire, in Receive. May be nil.
+	BadSchedule func(stream.BadSchedule)
+	// Republish sends messages to the subscribers of their subjects, in Receive. May be nil.
+	Republish func([]nats.Message)
 }
 
 // Kind returns the actor kind. ports is called once per incarnation; zero Ports mean that this node no longer leads the

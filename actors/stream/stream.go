@@ -107,7 +107,7 @@ func (s *shell) start(c actors.Context) {
 	s.post, s.asked, s.settings, s.cancelFetch = c.Post(), c.Now(), s.p.Settings(), func() {}
 	s.cancelWatch = func() {}
 	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
-	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache})
+	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache, Zone: time.LoadLocation})
 	s.stepper.Push(stream.Tick{})
 }
 
@@ -163,6 +163,12 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 	}
 	if s.p.Events != nil && len(e.Events) > 0 {
 		s.p.Events(e.Events)
+	}
+	for i := 0; s.p.BadSchedule != nil && i < len(e.BadSchedules); i++ {
+		s.p.BadSchedule(e.BadSchedules[i])
+	}
+	if s.p.Republish != nil && len(e.Republished) > 0 {
+		s.p.Republish(e.Republished)
 	}
 	if e.Stop == nil {
 		s.act(e, c.Now())
@@ -232,6 +238,12 @@ func (s *shell) act(e stream.Effects, now time.Time) {
 	}
 	if e.Watch != nil {
 		s.cancelWatch = s.p.Fetch(*e.Watch, now.Add(fetchTime), func([][]byte, error) { post(stream.Watched{View: view()}) })
+	}
+	if e.Read != nil {
+		s.p.Fetch(*e.Read, deadline, func(batches [][]byte, err error) { post(stream.Read{Batches: batches, View: view(), Err: err}) })
+	}
+	if e.Skip > 0 {
+		s.p.Skip(e.Skip, deadline, func(err error) { post(stream.Skipped{Err: err}) })
 	}
 	if e.Trim > 0 {
 		s.p.Trim(e.Trim, deadline, func(err error) { post(stream.Trimmed{Err: err}) })

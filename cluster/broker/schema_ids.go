@@ -116,19 +116,15 @@ func (in *inspector) eachRecord(batch record.Batch, visit func(index int32, r *r
 
 // publishValidated publishes the records that have a schema id of their subject. The others are stream.Failed.
 func (b *Broker) publishValidated(t *placement.Topic, at At, p stream.Publish, done func(stream.Published, error)) {
-	valid := p.Records
-	var receipts []stream.Receipt
+	valid, merge := p, func(a stream.Published) stream.Published { return a }
 	w := b.validationOf(t, at.Who, at.Deadline)
 	w.Inspect = func(c *validation.Check) {
-		valid, receipts = make([]stream.Proposal, 0, len(p.Records)), make([]stream.Receipt, len(p.Records))
-		for i := range p.Records {
-			if v := c.Record(&p.Records[i].Record); v != nil {
-				err := fault.New(fault.InvalidRecord, "a record for %q is rejected: %v", t.Name, v).WithHint("%s", v.Hint())
-				receipts[i] = stream.Receipt{Verdict: stream.Failed, Err: err}
-			} else {
-				valid = append(valid, p.Records[i])
+		valid, merge = p.Sift(func(r *stream.Proposal) error {
+			if v := c.Record(&r.Record); v != nil {
+				return fault.New(fault.InvalidRecord, "a record for %q is rejected: %v", t.Name, v).WithHint("%s", v.Hint())
 			}
-		}
+			return nil
+		})
 	}
 	w.Done = func(err error) {
 		if err != nil {
@@ -141,17 +137,11 @@ func (b *Broker) publishValidated(t *placement.Topic, at At, p stream.Publish, d
 			done(stream.Published{}, unapplied.Mark(err))
 			return
 		}
-		b.publishTo(s, at, stream.Publish{Records: valid}, func(a stream.Published, err error) {
-			if err != nil || len(valid) == len(p.Records) {
-				done(a, err)
-				return
+		b.publishTo(s, at, valid, func(a stream.Published, err error) {
+			if err == nil {
+				a = merge(a)
 			}
-			for i := range receipts {
-				if receipts[i].Verdict != stream.Failed {
-					receipts[i], a.Receipts = a.Receipts[0], a.Receipts[1:]
-				}
-			}
-			done(stream.Published{Receipts: receipts}, nil)
+			done(a, err)
 		})
 	}
 	b.c.Validator.Admit(w)

@@ -2,14 +2,13 @@ package broker
 
 import (
 	streamactor "github.com/millstream-io/millstream/actors/stream"
-	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/proto/unapplied"
 )
 
-// Publish implements Streams. A record that Produce would reject is stream.Failed, and does not affect the others.
+// Publish implements Streams. A record that Produce would reject is stream.Failed, as are those that are coupled with it.
 func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, error)) {
 	s, err := b.stream(at)
 	if err == nil {
@@ -27,57 +26,33 @@ func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, er
 }
 
 func (b *Broker) publishTo(s streamAt, at At, p stream.Publish, done func(stream.Published, error)) {
-	admitted, refused, size := b.admitProposals(s.topic, p.Records)
+	own, middle := b.clocksMs()
+	rules := inspection{topic: s.topic, earlyMs: min(own, middle), lateMs: max(own, middle), stamps: !s.topic.Config.LogAppendTime}
+	admitted, merge := p.Sift(func(r *stream.Proposal) error { return admitRecord(rules, &r.Record) })
+	size := 0
+	for i := range admitted.Records {
+		size += record.RecordSize(&admitted.Records[i].Record)
+	}
 	if !b.room(size) {
 		done(stream.Published{}, diskFull())
 		return
 	}
-	if len(admitted) == 0 {
-		done(stream.Published{Receipts: refused}, nil)
+	if len(admitted.Records) == 0 {
+		done(merge(stream.Published{}), nil)
 		return
 	}
-	request := streamactor.Request{Body: stream.Publish{Records: admitted}, Deadline: s.deadline}
+	request := streamactor.Request{Body: admitted, Deadline: s.deadline}
 	count := b.c.Traffic.Writer(at.Who, s.topic.Name)
 	Ask(s.ref, s.deadline, request, func(a stream.Published, err error) {
 		if n := stored(a.Receipts); n > 0 {
 			count.Add(n, size*n/len(a.Receipts))
 		}
-		if err != nil || refused == nil {
+		if err != nil {
 			done(a, b.underWay(err, size))
 			return
 		}
-		for i := range refused {
-			if refused[i].Verdict != stream.Failed {
-				refused[i], a.Receipts = a.Receipts[0], a.Receipts[1:]
-			}
-		}
-		done(stream.Published{Receipts: refused}, nil)
+		done(merge(a), nil)
 	})
-}
-
-// admitProposals validates records against the settings of their topic. refused is nil if all are valid; otherwise it has one
-// element for each record, stream.Failed for the invalid ones. size estimates the bytes of the valid records in the log.
-func (b *Broker) admitProposals(t *placement.Topic, all []stream.Proposal) (
-	admitted []stream.Proposal, refused []stream.Receipt, size int,
-) {
-	own, middle := b.clocksMs()
-	rules := inspection{topic: t, earlyMs: min(own, middle), lateMs: max(own, middle), stamps: !t.Config.LogAppendTime}
-	admitted = all
-	for i := range all {
-		err := admitRecord(rules, &all[i].Record)
-		if err == nil {
-			size += record.RecordSize(&all[i].Record)
-			if refused != nil {
-				admitted = append(admitted, all[i])
-			}
-			continue
-		}
-		if refused == nil {
-			admitted, refused = all[:i:i], make([]stream.Receipt, len(all))
-		}
-		refused[i] = stream.Receipt{Verdict: stream.Failed, Err: err}
-	}
-	return admitted, refused, size
 }
 
 // admitRecord rejects a record that would be rejected as a batch of its own.

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -77,9 +78,9 @@ func (a authorization) needAlter(c broker.AlterConfig) error {
 	if r.Kind == access.Group {
 		return a.needDeadLetterSettings(c)
 	}
-	var bound []string
+	bound := &config.Stream{}
 	if t := a.table.Topics[c.Name]; t != nil && t.Config.Stream != nil {
-		bound = t.Config.Stream.Subjects
+		bound = t.Config.Stream
 	}
 	for _, op := range c.Ops {
 		switch {
@@ -88,7 +89,7 @@ func (a authorization) needAlter(c broker.AlterConfig) error {
 			return a.forbid(access.AlterConfigs, r, "of topic "+audit.Topic+" only the retention can be altered",
 				"set "+config.KeyRetentionMs+" or "+config.KeyRetentionBytes)
 		case op.Key == config.KeyStream && op.Verb != config.Delete:
-			if err := a.needSubjects(op.Value, bound); err != nil {
+			if err := a.needStream(c.Name, op.Value, bound); err != nil {
 				return err
 			}
 		}
@@ -123,10 +124,10 @@ func (a authorization) needDeadLetterSettings(c broker.AlterConfig) error {
 	return nil
 }
 
-// needSubjects requires Read on the subjects in a value of config.KeyStream that are not bound already, because a stream captures
+// needStream requires Read on the subjects in a value of config.KeyStream that are not bound already, because a stream captures
 // all that others publish to them. A value that cannot be parsed here is rejected, because a controller of a later build might
 // parse it.
-func (a authorization) needSubjects(value *string, bound []string) error {
+func (a authorization) needStream(topic string, value *string, bound *config.Stream) error {
 	if value == nil || a.super() {
 		return nil
 	}
@@ -135,7 +136,7 @@ func (a authorization) needSubjects(value *string, bound []string) error {
 		return err
 	}
 	for _, subject := range t.Stream.Subjects {
-		if slices.Contains(bound, subject) {
+		if slices.Contains(bound.Subjects, subject) {
 			continue
 		}
 		if err := a.need(access.Read, access.Resource{Kind: access.Subject, Name: subject}); err != nil {
@@ -147,7 +148,21 @@ func (a authorization) needSubjects(value *string, bound []string) error {
 			}
 		}
 	}
-	return nil
+	return a.needRepublish(topic, t.Stream, bound)
+}
+
+// needRepublish requires what a user would need to forward the records: Read on the topic, and Write on the destination. That applies
+// again when the subjects or their transform change, because those decide what is republished and where.
+func (a authorization) needRepublish(topic string, s, was *config.Stream) error {
+	unchanged := reflect.DeepEqual(s.Republish, was.Republish) && reflect.DeepEqual(s.Transform, was.Transform) &&
+		slices.Equal(s.Subjects, was.Subjects)
+	if s.Republish == nil || unchanged {
+		return nil
+	}
+	if err := a.need(access.Read, topicNamed(topic)); err != nil {
+		return err
+	}
+	return a.need(access.Write, access.Resource{Kind: access.Subject, Name: s.RepublishesTo()})
 }
 
 var verbSigns = map[config.Verb]string{config.Set: "=", config.Append: "+=", config.Subtract: "-="}

@@ -36,8 +36,12 @@ func (a authorization) needProduce(p *broker.Produce) error {
 	if t == nil || t.Config.Stream == nil || !t.Config.Stream.AllowRollup {
 		return nil
 	}
-	if r := topicNamed(t.Name); !a.may(access.Delete, r) && mayRollUp(p.Frame) {
+	r, schedules := topicNamed(t.Name), t.Config.Stream.AllowSchedules
+	if !a.may(access.Delete, r) && (mayRollUp(p.Frame) || schedules && mayContain(p.Frame, nats.HeaderScheduler, advancesSchedule)) {
 		return a.refuse(access.Delete, r)
+	}
+	if schedules && !a.may(access.Read, r) && mayContain(p.Frame, nats.HeaderScheduleSource, copiesSource) {
+		return a.refuse(access.Read, r)
 	}
 	return nil
 }
@@ -80,6 +84,16 @@ func rollsUp(r *record.Record) bool {
 		}
 	}
 	return false
+}
+
+// advancesSchedule reports whether a record may remove a schedule, or change when it is due.
+func advancesSchedule(r *record.Record) bool {
+	return len(nats.HeaderValue(r.Headers, nats.HeaderScheduler)) > 0
+}
+
+// copiesSource reports whether a record is a schedule that copies other records, possibly to a subject that is republished.
+func copiesSource(r *record.Record) bool {
+	return len(nats.HeaderValue(r.Headers, nats.HeaderSchedule)) > 0 && len(nats.HeaderValue(r.Headers, nats.HeaderScheduleSource)) > 0
 }
 
 // CheckProduce needs Write on the topic.

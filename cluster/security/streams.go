@@ -3,6 +3,7 @@ package security
 import (
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/stream"
@@ -18,7 +19,8 @@ func (a authorization) topicAt(at broker.At) access.Resource {
 	return topicNamed(a.nameOf(at.Topic, at.TopicID))
 }
 
-// Publish needs Write on the topic. Records that roll others up need Delete too, and are stream.Failed without it.
+// Publish needs Write on the topic. Records that roll others up or end a schedule need Delete too, and a schedule with a source needs
+// Read. Without that they are stream.Failed.
 func (g *Guard) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
 	a := g.authorization(at.Who)
 	if err := a.needAt(access.Write, at); err != nil {
@@ -30,41 +32,39 @@ func (g *Guard) Publish(at broker.At, p stream.Publish, done func(stream.Publish
 		done(stream.Published{}, err)
 		return
 	}
-	for i := range p.Records {
-		if !rollsUp(&p.Records[i].Record) {
-			continue
-		}
-		if err := a.need(access.Delete, a.topicAt(at)); err != nil {
-			g.publishSome(at, p, err, done)
-			return
-		}
-		break
+	needsMore := func(p stream.Proposal) bool {
+		return rollsUp(&p.Record) || advancesSchedule(&p.Record) || copiesSource(&p.Record)
+	}
+	if slices.ContainsFunc(p.Records, needsMore) {
+		g.publishSome(a, at, p, done)
+		return
 	}
 	g.port.Publish(at, p, done)
 }
 
-// publishSome publishes the records that roll nothing up.
-func (g *Guard) publishSome(at broker.At, p stream.Publish, denial error, done func(stream.Published, error)) {
-	s := sift(p.Records, func(p stream.Proposal) error {
-		if rollsUp(&p.Record) {
-			return denial
+// publishSome publishes the records for which the caller has the further permissions.
+func (g *Guard) publishSome(a authorization, at broker.At, p stream.Publish, done func(stream.Published, error)) {
+	mayDelete := sync.OnceValue(func() error { return a.need(access.Delete, a.topicAt(at)) })
+	mayRead := sync.OnceValue(func() error { return a.need(access.Read, a.topicAt(at)) })
+	allowed, merge := p.Sift(func(p *stream.Proposal) (err error) {
+		if rollsUp(&p.Record) || advancesSchedule(&p.Record) {
+			err = mayDelete()
 		}
-		return nil
+		if err == nil && copiesSource(&p.Record) {
+			err = mayRead()
+		}
+		return err
 	})
-	answer := func(published stream.Published, err error) {
-		if err == nil {
-			published.Receipts = merge(s, published.Receipts, func(_ stream.Proposal, err error) stream.Receipt {
-				return stream.Receipt{Verdict: stream.Failed, Err: err}
-			})
-		}
-		done(published, err)
-	}
-	p.Records = s.allowed
-	if len(p.Records) == 0 {
-		answer(stream.Published{}, nil)
+	if len(allowed.Records) == 0 {
+		done(merge(stream.Published{}), nil)
 		return
 	}
-	g.port.Publish(at, p, answer)
+	g.port.Publish(at, allowed, func(published stream.Published, err error) {
+		if err == nil {
+			published = merge(published)
+		}
+		done(published, err)
+	})
 }
 
 // DescribeStream needs Describe on the topic. Listing subjects needs Read: they are the keys of its records.

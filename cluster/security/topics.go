@@ -56,7 +56,7 @@ func (g *Guard) CreateTopics(who broker.Who, t []broker.NewTopic, validateOnly b
 			if err := a.needCreate(t.Name); err != nil {
 				return err
 			}
-			return a.needSubjects(t.Configs[config.KeyStream], nil)
+			return a.needStream(t.Name, t.Configs[config.KeyStream], &config.Stream{})
 		},
 		refused: func(t broker.NewTopic, err error) broker.CreatedTopic {
 			return broker.CreatedTopic{Name: t.Name, Partitions: -1, Replicas: -1, Configs: []config.Entry{}, Err: err}

@@ -58,6 +58,15 @@ type Stream struct {
 	// a record with a null value and this time to live. It is at least MinMarkerTTL, and needs AllowTTL and AllowRollup.
 	MarkerTTL time.Duration `json:"marker_ttl_ns,omitempty"`
 
+	// What follows is unknown to 0.3.0; see NeedsPublishing.
+	AllowAtomic    bool       `json:"allow_atomic,omitempty"`
+	AllowBatched   bool       `json:"allow_batched,omitempty"`   // fast batches
+	AllowCounter   bool       `json:"allow_counter,omitempty"`   // every publish is an increment
+	AllowSchedules bool       `json:"allow_schedules,omitempty"` // it needs AllowRollup
+	FirstSequence  uint64     `json:"first_sequence,omitempty"`  // where an empty log begins, as an offset + 1
+	Transform      *Mapping   `json:"transform,omitempty"`       // of the subjects of publishes
+	Republish      *Republish `json:"republish,omitempty"`
+
 	Client json.RawMessage `json:"client,omitempty"` // client settings that the engine stores but does not use
 }
 
@@ -80,8 +89,8 @@ func (t *Topic) LogRetentionMs() int64 {
 }
 
 // Tended reports whether the stream's actor must follow the log continuously, to remove the records that the stream does not
-// keep. All publishes to such a stream are decided on its index. Nil is not tended.
+// keep, or to act on new ones. All publishes to such a stream are decided on its index. Nil is not tended.
 func (s *Stream) Tended() bool {
 	return s != nil && (s.Retention != RetainToLimits || s.MaxRecords > 0 || s.MaxBytes > 0 || s.MaxPerSubject > 0 ||
-		s.AllowRollup || s.AllowTTL || s.Sealed)
+		s.AllowRollup || s.AllowTTL || s.Sealed || s.AllowCounter || s.Republish != nil || s.FirstSequence > 0)
 }

@@ -93,7 +93,7 @@ func (s *Stream) check() error {
 			}
 		}
 	}
-	return nil
+	return s.checkPublishing()
 }
 
 // storedStream parses a value that was validated earlier; nil if it binds nothing.

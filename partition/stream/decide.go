@@ -2,6 +2,7 @@ package stream
 
 import (
 	"bytes"
+	"math/big"
 
 	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/nats"
@@ -26,7 +27,7 @@ import (
 // If another gateway has written meanwhile, the log rejects the append, and all three are decided again.
 //
 // Special cases:
-//   - On a stream that discards new records at its limits, every publish has a condition.
+//   - On a stream that discards new records at its limits, every publish has a condition. So has an increment of a counter.
 //   - While an append without a response may have stored ids, a publish with an id is guarded too.
 //   - Only the index knows which older records a draft displaces. So a publish waits for the next draft if the verdict
 //     may depend on that: when it seems to exceed a limit, or expects the sequence of a subject.
@@ -35,32 +36,68 @@ import (
 type draft struct {
 	*flight
 	batch record.Builder
+	full  []byte // the frame's room and the batches before that one; only an atomic batch may need several
 
 	// What its records add to the index, if it is guarded.
-	subjects  map[string]drafted
-	bytes     int64
+	additions
 	lastID    string
 	displaces bool // they may remove the newest record of a subject
 }
 
-// drafted is a draft's records of one subject.
-type drafted struct {
-	records int64
-	last    record.Offset
+// frame returns the draft as Append.Frame.
+func (d *draft) frame() []byte {
+	if d.full == nil {
+		return state.ShrinkFrame(d.batch.Frame())
+	}
+	return state.ShrinkFrame(append(d.full, d.batch.Frame()[state.FrameRoom:]...))
 }
 
 // proposed is a proposal as the stream sees it.
 type proposed struct {
-	*Proposal
-	id      []byte // nil where none is remembered
+	Proposal
+	id        []byte // nil where none is remembered
+	increment []byte
+	scheduler []byte // the subject of a schedule that it ends
+
+	// Only for a guarded draft.
 	rollup  []byte
-	subject string // these two only for a guarded draft
+	subject string
 	bytes   int64
+	total   *big.Int // with the increment
 }
 
-// decide decides the next proposal of p, after the records already in the draft. It returns false if the proposal has to wait.
-func (c *Core) decide(d *draft, p *publishing) bool {
-	r := proposed{Proposal: &p.proposals[p.next]}
+// needs is what must be known to decide a proposal.
+type needs uint8
+
+const (
+	needsIDs needs = 1 << iota
+	needsLog
+	needsSubject // the newest record of a subject, which the draft must not displace
+)
+
+// decide decides the next proposal of p, or all of an atomic batch, after the records already in the draft. It returns false if they
+// have to wait.
+func (c *Core) decide(d *draft, p *publishing) (decided bool) {
+	switch fires := p.firings != nil; {
+	case d.records > 0 && d.fires != fires:
+	case fires:
+		decided = c.decideFiring(d, p)
+	case p.coupling == Atomic:
+		return c.decideAtomic(d, p)
+	case p.coupling == UntilRejected:
+		decided = c.decideInTurn(d, p)
+	default:
+		r := c.propose(&p.proposals[p.next])
+		decided = c.decideOne(d, p, &r)
+	}
+	if decided {
+		p.next++
+	}
+	return decided
+}
+
+func (c *Core) propose(p *Proposal) proposed {
+	r := proposed{Proposal: *p}
 	if r.Record.TimestampMs <= 0 {
 		r.Record.TimestampMs = c.wall.UnixMilli()
 	}
@@ -68,58 +105,122 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 	if c.settings.Limits.DuplicateWindow > 0 {
 		r.id = header(&r.Record, nats.HeaderMsgID)
 	}
+	r.increment, r.scheduler = header(&r.Record, nats.HeaderIncrement), header(&r.Record, nats.HeaderScheduler)
+	return r
+}
+
+// measure completes a proposal for a guarded draft.
+func (c *Core) measure(r *proposed) {
+	r.subject, r.rollup = c.subjectOf(&r.Record), header(&r.Record, nats.HeaderRollup)
+	r.bytes = index.StoredBytes(len(r.subject), nats.HeaderBytes(r.Record.Headers), len(r.Record.Value))
+}
+
+func (c *Core) subjectOf(r *record.Record) string {
+	return string(nats.AppendSubject(nil, c.settings.Prefix, r.Key))
+}
+
+func (c *Core) batchBytes() int { return min(batchBytes, c.settings.MaxBatchBytes) }
+
+// isFull reports whether a record has to begin another record batch.
+func (c *Core) isFull(d *draft, r *proposed) bool {
+	return d.records > 0 && d.batch.Size()+record.RecordSize(&r.Record) > c.batchBytes()
+}
+
+// decideOne decides the next proposal of p, which is r.
+func (c *Core) decideOne(d *draft, p *publishing, r *proposed) bool {
 	if c.rules().Sealed {
 		c.attach(d, p, Receipt{Verdict: Sealed}, -1)
 		return true
 	}
-	batchIsFull := d.records > 0 && d.batch.Size()+record.RecordSize(&r.Record) > min(batchBytes, c.settings.MaxBatchBytes)
-	if batchIsFull || !c.prepare(d, p, &r) {
+	if c.isFull(d, r) || !c.prepare(d, p, c.needsOf(r)) {
 		return false
 	}
 	if d.guarded {
-		r.subject = string(nats.AppendSubject(nil, c.settings.Prefix, r.Record.Key))
-		r.rollup = header(&r.Record, nats.HeaderRollup)
-		r.bytes = index.StoredBytes(len(r.subject), nats.HeaderBytes(r.Record.Headers), len(r.Record.Value))
+		c.measure(r)
 	}
 	if p.markers {
-		c.decideMarker(d, p, &r)
+		c.decideMarker(d, p, r)
 		return true
 	}
 	// The checks run in the same order as in a NATS server.
-	receipt := c.checkSequences(d, &r)
-	if receipt.Verdict == Stored && len(r.id) > 0 && c.duplicate(d, p, r.id) {
+	receipt := c.checkSequences(d, r)
+	if receipt.Verdict == Stored && c.duplicate(d, p, r.id) {
 		return true
 	}
 	if receipt.Verdict == Stored && r.LastID != "" && r.LastID != c.lastID(d) {
 		receipt = Receipt{Verdict: WrongLastID, LastID: c.lastID(d)}
 	}
-	addsID := receipt.Verdict == Stored && len(r.id) > 0
-	if s := &c.settings; addsID && s.Shortage != nil && c.index.IDs() >= s.ShortageIDs {
-		receipt = Receipt{Verdict: Failed, Err: s.Shortage}
+	if receipt.Verdict == Stored {
+		receipt = c.checkShortage(r)
+	}
+	if receipt.Verdict == Stored {
+		var decided bool
+		if receipt, decided = c.checkContent(d, &additions{}, r); !decided {
+			return false
+		}
 	}
 	if receipt.Verdict == Stored && c.discardsNew() {
-		receipt.Verdict = c.checkLimits(d, &r)
+		receipt.Verdict = c.checkLimits(d, &additions{}, r)
 		if receipt.Verdict != Stored && d.records > 0 {
 			return false // the draft may displace records, which only the index can determine
 		}
 	}
 	if receipt.Verdict == Stored {
-		c.store(d, p, &r)
+		c.store(d, p, r)
 	} else {
 		c.attach(d, p, receipt, -1)
 	}
 	return true
 }
 
-// prepare reports whether everything that a proposal depends on is known, and guards the draft if the proposal needs that.
-func (c *Core) prepare(d *draft, p *publishing, r *proposed) bool {
-	conditional := r.LastSequence != nil || r.SubjectSequence != nil || r.LastID != "" || c.discardsNew()
-	d.guarded = d.guarded && d.records > 0 // the guard of a proposal that was rejected binds no other
-	hasID := len(r.id) > 0
-	idNeedsGuard := hasID && (!c.pub.bounded || d.guarded)
+func (c *Core) checkShortage(r *proposed) Receipt {
+	if s := &c.settings; len(r.id) > 0 && s.Shortage != nil && c.index.IDs() >= s.ShortageIDs {
+		return Receipt{Verdict: Failed, Err: s.Shortage}
+	}
+	return Receipt{}
+}
+
+// counts reports whether a proposal is an increment. Its header decides too, because the gateway's settings may be newer.
+func (c *Core) counts(r *proposed) bool { return len(r.increment) > 0 || c.rules().AllowCounter }
+
+// checkContent checks what depends on the content of a subject's newest record. batch has the earlier records of an atomic batch.
+func (c *Core) checkContent(d *draft, batch *additions, r *proposed) (receipt Receipt, decided bool) {
 	switch {
-	case conditional || idNeedsGuard:
-		return c.guard(d, p, r)
+	case c.counts(r):
+		return c.count(d, batch, r)
+	case len(r.scheduler) > 0:
+		return c.checkScheduler(d, batch, r), true
+	case c.serving && isSchedule(&r.Record): // the subject limit bounds the schedules too
+		if err := c.index.SubjectsErr(); err != nil {
+			return Receipt{Verdict: Failed, Err: err}, true
+		}
+	}
+	return Receipt{}, true
+}
+
+func (c *Core) needsOf(r *proposed) (n needs) {
+	if len(r.id) > 0 {
+		n |= needsIDs
+	}
+	if r.LastSequence != nil || r.LastID != "" || c.discardsNew() || c.counts(r) || len(r.scheduler) > 0 {
+		n |= needsLog
+	}
+	if r.SubjectSequence != nil {
+		n |= needsLog | needsSubject
+	}
+	return n
+}
+
+// prepare reports whether everything that a proposal depends on is known, and guards the draft if the proposal needs that.
+func (c *Core) prepare(d *draft, p *publishing, n needs) bool {
+	d.guarded = d.guarded && d.records > 0 // the guard of a proposal that was rejected binds no other
+	hasID := n&needsIDs != 0
+	idNeedsGuard := hasID && (!c.pub.bounded || d.guarded)
+	switch rules := c.rules(); {
+	case !c.serving && (rules.Republish != nil || rules.FirstSequence > 0): // it would not be republished, or precede the skip
+		return false
+	case n&needsLog != 0 || idNeedsGuard:
+		return c.guard(d, p, n)
 	case hasID:
 		indexHasStable := c.serving && c.index.End() >= max(p.view.LastStable, c.pub.boundedAt)
 		return indexHasStable && len(c.pub.ids) < maxUnreadIDs
@@ -128,7 +229,7 @@ func (c *Core) prepare(d *draft, p *publishing, r *proposed) bool {
 }
 
 // guard is prepare for a proposal that must be decided on the whole log.
-func (c *Core) guard(d *draft, p *publishing, r *proposed) bool {
+func (c *Core) guard(d *draft, p *publishing, n needs) bool {
 	hasUnknownOffsets := len(c.pub.flights) > 0 || d.records > 0 && !d.guarded // of the records that would precede it
 	if !c.ready() || hasUnknownOffsets {
 		return false
@@ -140,7 +241,7 @@ func (c *Core) guard(d *draft, p *publishing, r *proposed) bool {
 		d.guarded = true
 		d.base = c.index.End()
 	}
-	subjectInDoubt := r.SubjectSequence != nil && d.displaces
+	subjectInDoubt := n&needsSubject != 0 && d.displaces
 	return !subjectInDoubt || p.markers
 }
 
@@ -180,7 +281,7 @@ func (c *Core) checkSequences(d *draft, r *proposed) Receipt {
 func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (last uint64) {
 	if r.Subject == "" {
 		if in, ok := d.subjects[r.subject]; ok {
-			return sequence(in.last)
+			return in.sequence
 		}
 		if records, offset := c.index.Subject(r.subject); records > 0 {
 			return sequence(offset)
@@ -189,7 +290,7 @@ func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (las
 	}
 	for subject, in := range d.subjects {
 		if filter.Match(subject) {
-			last = max(last, sequence(in.last))
+			last = max(last, in.sequence)
 		}
 	}
 	if offset, ok := c.index.Last(filter); ok {
@@ -201,14 +302,9 @@ func (c *Core) subjectSequence(d *draft, r *proposed, filter *index.Filter) (las
 // duplicate handles the next proposal of p if its message id is in the duplicate window. It gets its response when the first copy
 // is committed.
 func (c *Core) duplicate(d *draft, p *publishing, id []byte) bool {
-	first, unindexed := c.pub.ids[string(id)]
-	inWindow := unindexed && first.timeMs > c.wall.Add(-c.settings.Limits.DuplicateWindow).UnixMilli()
-	if !inWindow {
-		offset, ok := c.index.Duplicate(c.wall, id)
-		if ok {
-			c.attach(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(offset)}, -1)
-		}
-		return ok
+	first, ok := c.firstCopy(id)
+	if !ok {
+		return false
 	}
 	if f := first.flight; f.landed {
 		c.attach(d, p, Receipt{Verdict: Duplicate, Sequence: sequence(f.base + record.Offset(first.place))}, -1)
@@ -219,6 +315,21 @@ func (c *Core) duplicate(d *draft, p *publishing, id []byte) bool {
 	return true
 }
 
+// firstCopy returns where the record with a message id is, if that is in the duplicate window. The id may be empty.
+func (c *Core) firstCopy(id []byte) (idPlace, bool) {
+	if len(id) == 0 {
+		return idPlace{}, false
+	}
+	first, unindexed := c.pub.ids[string(id)]
+	if unindexed && first.timeMs > c.wall.Add(-c.settings.Limits.DuplicateWindow).UnixMilli() {
+		return first, true
+	}
+	if offset, ok := c.index.Duplicate(c.wall, id); ok {
+		return idPlace{flight: &flight{base: offset, landed: true}}, true
+	}
+	return idPlace{}, false
+}
+
 func (c *Core) lastID(d *draft) string {
 	if d.records > 0 {
 		return d.lastID
@@ -226,20 +337,20 @@ func (c *Core) lastID(d *draft) string {
 	return c.index.LastID()
 }
 
-// checkLimits is exact for an empty draft. For another it counts all as added and nothing as displaced.
-func (c *Core) checkLimits(d *draft, r *proposed) Verdict {
+// checkLimits is exact for an empty draft and batch. Otherwise it counts all as added and nothing as displaced.
+func (c *Core) checkLimits(d *draft, batch *additions, r *proposed) Verdict {
 	s := c.rules()
 	replaces := false // the record displaces the oldest of its subject, so the count does not grow
 	if s.MaxPerSubject > 0 {
 		records, _ := c.index.Subject(r.subject)
-		full := records+d.subjects[r.subject].records >= s.MaxPerSubject
+		full := records+d.subjects[r.subject].records+batch.subjects[r.subject].records >= s.MaxPerSubject
 		if full && s.DiscardNewPerSubject && len(r.rollup) == 0 { // a rollup makes room
 			return TooManyOfSubject
 		}
-		replaces = full && d.records == 0
+		replaces = full && d.count+batch.count == 0
 	}
-	atMaxRecords := s.MaxRecords > 0 && c.index.Records()+int64(d.records) >= s.MaxRecords
-	overMaxBytes := s.MaxBytes > 0 && c.index.Bytes()+d.bytes+r.bytes > s.MaxBytes
+	atMaxRecords := s.MaxRecords > 0 && c.index.Records()+d.count+batch.count >= s.MaxRecords
+	overMaxBytes := s.MaxBytes > 0 && c.index.Bytes()+d.bytes+batch.bytes+r.bytes > s.MaxBytes
 	switch {
 	case atMaxRecords && !replaces:
 		return TooManyRecords
@@ -253,6 +364,12 @@ func (c *Core) checkLimits(d *draft, r *proposed) Verdict {
 func (c *Core) store(d *draft, p *publishing, r *proposed) {
 	if d.records == 0 {
 		d.batch.Reserve(state.FrameRoom)
+	} else if c.isFull(d, r) {
+		if d.full == nil {
+			d.full = make([]byte, state.FrameRoom)
+		}
+		d.full = append(d.full, d.batch.Frame()[state.FrameRoom:]...)
+		d.batch.Reset()
 	}
 	if err := d.batch.Append(&r.Record); err != nil {
 		c.attach(d, p, Receipt{Verdict: Failed, Err: err}, -1)
@@ -261,6 +378,9 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 	place := d.records
 	d.records++
 	c.attach(d, p, Receipt{}, place)
+	if r.total != nil {
+		p.receipts[p.next].Total = r.total.String()
+	}
 	if len(r.id) > 0 {
 		id := string(r.id)
 		d.ids = append(d.ids, id)
@@ -269,11 +389,7 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 	if !d.guarded {
 		return
 	}
-	if d.subjects == nil {
-		d.subjects = map[string]drafted{}
-	}
-	d.subjects[r.subject] = drafted{d.subjects[r.subject].records + 1, d.base + record.Offset(place)}
-	d.bytes += r.bytes
+	d.add(r, sequence(d.base+record.Offset(place)))
 	d.lastID = string(header(&r.Record, nats.HeaderMsgID))
 	d.displaces = d.displaces || c.mayDisplace(d, r)
 }
@@ -302,11 +418,4 @@ func (c *Core) attach(d *draft, p *publishing, receipt Receipt, place int) {
 }
 
 // header returns the first value of a name, as the index reads it.
-func header(r *record.Record, name string) []byte {
-	for i := range r.Headers {
-		if r.Headers[i].Key == name {
-			return r.Headers[i].Value
-		}
-	}
-	return nil
-}
+func header(r *record.Record, name string) []byte { return nats.HeaderValue(r.Headers, name) }

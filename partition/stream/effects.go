@@ -3,6 +3,7 @@ package stream
 import (
 	"time"
 
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -13,8 +14,10 @@ type Effects struct {
 	Load    bool // fence older incarnations and read the rows
 	Save    *Save
 	Fetch   *Fetch
-	Recall  bool   // end the wait of the fetch in flight
-	Watch   *Fetch // a fetch whose batches are not needed
+	Recall  bool          // end the wait of the fetch in flight
+	Watch   *Fetch        // a fetch whose batches are not needed
+	Read    *Fetch        // a fetch of records that the index has already
+	Skip    record.Offset // move the end of an empty log there, or fail with fault.ConditionFailed; 0: none
 	Appends []Append
 	Trim    record.Offset // delete the records before it; 0: none
 	Buries  []Bury
@@ -22,6 +25,9 @@ type Effects struct {
 	Missed  []MissedBy
 	Events  []Event
 	Counts  Counts
+
+	Republished  []nats.Message // for core subscribers, in order
+	BadSchedules []BadSchedule
 
 	Wake time.Time // when the core wants a Tick; zero: never
 	Idle bool      // the incarnation may end, and nothing is lost or late
@@ -79,6 +85,13 @@ type Letter struct {
 type Drop struct {
 	Group   string
 	Offsets []record.Offset
+}
+
+// BadSchedule is a record with the headers of a schedule that will not fire. Another gateway has written it, or this node lacks its
+// time zone.
+type BadSchedule struct {
+	Offset record.Offset
+	Err    error
 }
 
 // Counts say what has happened since the last Step, for metrics.

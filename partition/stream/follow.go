@@ -70,6 +70,7 @@ func (c *Core) beginIndex() {
 		c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
 	}
 	c.index, c.goal = x, c.view.LastStable
+	c.scheduling.bySubject, c.scheduling.order = nil, nil
 }
 
 // reindex rebuilds the index, for settings that it cannot apply in place. The queues pause meanwhile.
@@ -95,7 +96,7 @@ func (c *Core) reindex() {
 
 // follow brings the index up to date with what is known, and requests more.
 func (c *Core) follow() {
-	if c.index == nil && c.rowsLoaded && c.wantsIndex() {
+	if c.index == nil && c.rowsLoaded && c.wantsIndex() && !c.awaitsSkip() {
 		c.beginIndex()
 	}
 	if c.index == nil {
@@ -103,7 +104,8 @@ func (c *Core) follow() {
 	}
 	c.missUnseen()
 	c.index.Trim(c.view.LogStart)
-	for n := 0; !c.serving && !c.fetching && c.index.End() < c.goal && c.index.Load(c.wall); n++ {
+	usesCache := !c.rules().AllowSchedules // see schedules.go
+	for n := 0; usesCache && !c.serving && !c.fetching && c.index.End() < c.goal && c.index.Load(c.wall); n++ {
 		if n == blocksAtOnce {
 			c.wakeAt(c.now)
 			return
@@ -201,6 +203,43 @@ func (c *Core) onFetched(in Fetched) {
 }
 
 func (c *Core) add(batches [][]byte) error {
+	end := c.index.End()
+	return eachRecord(batches, c.addRecord, func(b record.Batch) {
+		if b.BaseOffset() > end || !b.Control() && record.Offset(b.Count()) <= b.LastOffset()-b.BaseOffset() {
+			c.wholeAt = c.view.LastStable
+		}
+		c.index.Advance(b.LastOffset() + 1)
+		end = c.index.End()
+	})
+}
+
+// addRecord gives the next stable record to the index, and to the features that need more of it than the index keeps.
+func (c *Core) addRecord(r *record.Record) {
+	rules := c.rules()
+	counts, republishes := c.serving && rules.AllowCounter, c.serving && rules.Republish != nil && !c.settings.Mirrored
+	if !counts && !republishes && !rules.AllowSchedules || r.Offset < c.index.End() {
+		c.index.Add(c.wall, r)
+		return
+	}
+	subject, previous := c.subjectOf(r), uint64(0)
+	if records, last := c.index.Subject(subject); records > 0 {
+		previous = sequence(last)
+		delete(c.totals, last)
+	}
+	c.index.Add(c.wall, r)
+	if counts {
+		c.totals.learn(r)
+	}
+	if republishes {
+		c.republish(r, subject, previous)
+	}
+	if rules.AllowSchedules {
+		c.followSchedules(r, subject)
+	}
+}
+
+// eachRecord visits the records of fetched batches, and calls passed after those of each batch.
+func eachRecord(batches [][]byte, visit func(*record.Record), passed func(record.Batch)) error {
 	var reader record.Reader
 	var r record.Record
 	for _, rest := range batches {
@@ -209,14 +248,11 @@ func (c *Core) add(batches [][]byte) error {
 			if err != nil {
 				return err
 			}
-			if b.BaseOffset() > c.index.End() || !b.Control() && record.Offset(b.Count()) <= b.LastOffset()-b.BaseOffset() {
-				c.wholeAt = c.view.LastStable
-			}
 			rest = behind
 			if !b.Control() && b.Count() > 0 {
 				if err = reader.Open(b, 0); err == nil {
 					for reader.Next(&r) {
-						c.index.Add(c.wall, &r)
+						visit(&r)
 					}
 					err = reader.Err()
 				}
@@ -224,7 +260,7 @@ func (c *Core) add(batches [][]byte) error {
 			if err != nil {
 				return fmt.Errorf("read the batch at offset %d: %w", b.BaseOffset(), err)
 			}
-			c.index.Advance(b.LastOffset() + 1)
+			passed(b)
 		}
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 // Settings are the topic settings that apply to a stream. They are compared with ==, so Stream stays the same pointer until it
 // changes.
 type Settings struct {
+	Name          string         // as NATS clients know the stream
 	Stream        *config.Stream // nil: the topic has none
 	Prefix        string         // the part of subjects that keys omit: config.Topic.SubjectPrefix
 	Limits        index.Limits   // what the stream keeps
@@ -112,6 +113,12 @@ type Fetched struct {
 	Err     error
 }
 
+// Read is the response to Effects.Read.
+type Read Fetched
+
+// Skipped is the response to Effects.Skip.
+type Skipped struct{ Err error }
+
 // Watched is the response to Effects.Watch, also after an error.
 type Watched struct{ View View }
 
@@ -140,6 +147,8 @@ func (Tick) input()      {}
 func (Loaded) input()    {}
 func (Saved) input()     {}
 func (Fetched) input()   {}
+func (Read) input()      {}
+func (Skipped) input()   {}
 func (Watched) input()   {}
 func (Appended) input()  {}
 func (Trimmed) input()   {}

@@ -90,7 +90,7 @@ func TestWhatLeavesAMarker(t *testing.T) {
 	} {
 		for _, down := range []time.Duration{0, time.Minute} {
 			w := markingWorld(1, c.stream)
-			if got[Published](t, w, Publish{c.proposals}); c.then != nil {
+			if got[Published](t, w, Publish{Records: c.proposals}); c.then != nil {
 				got[Removed](t, w, c.then)
 			}
 			if down > 0 {
@@ -113,7 +113,7 @@ func TestLeastTTL(t *testing.T) {
 	}{{0, "2s", "60"}, {2, "59", "60"}, {1, "2s", "2s"}, {0, "1m", "1m"}, {0, "never", "never"}, {0, "0", "0"}} {
 		w := markingWorld(1, config.Stream{MaxPerSubject: c.perSubject})
 		w.settings.Stream.MarkerTTL = time.Minute
-		got[Published](t, w, Publish{[]Proposal{proposal("a", "v", nats.HeaderTTL, c.ttl)}})
+		got[Published](t, w, Publish{Records: []Proposal{proposal("a", "v", nats.HeaderTTL, c.ttl)}})
 		same(t, fmt.Sprint(c), string(header(&w.log[0].Record, nats.HeaderTTL)), c.want)
 	}
 }
@@ -125,13 +125,13 @@ func TestMarkerYields(t *testing.T) {
 		want  string
 	}{
 		"another door": {func(w *world) { w.produce("a", false) }, "a b a b!"},
-		"a publish":    {func(w *world) { w.send(w.life, Publish{[]Proposal{proposal("a", "v")}}, func(any) {}) }, "a b a b!"},
+		"a publish":    {func(w *world) { w.send(w.life, Publish{Records: []Proposal{proposal("a", "v")}}, func(any) {}) }, "a b a b!"},
 		"committed":    {func(w *world) { w.produce("a", true); w.run(patience, nil); w.endTransaction(false) }, "a b a b!"},
 		"aborted":      {func(w *world) { w.produce("a", true); w.run(patience, nil); w.endTransaction(true) }, "a b a! b!"},
 	} {
 		for seed := range uint64(8) {
 			w := markingWorld(seed, config.Stream{})
-			got[Published](t, w, Publish{[]Proposal{brief("a"), brief("b")}})
+			got[Published](t, w, Publish{Records: []Proposal{brief("a"), brief("b")}})
 			w.run(time.UnixMilli(w.log[0].TimestampMs+999).Sub(w.now), nil)
 			c.write(w)
 			w.run(patience, nil)
@@ -146,7 +146,7 @@ func TestMarkerYields(t *testing.T) {
 func TestMarkerOnce(t *testing.T) {
 	for events := range 40 {
 		w := markingWorld(uint64(events), config.Stream{MaxPerSubject: 1})
-		got[Published](t, w, Publish{[]Proposal{brief("a")}})
+		got[Published](t, w, Publish{Records: []Proposal{brief("a")}})
 		w.untilLapsed()
 		left := events / 2
 		w.run(patience, func() bool { left--; return left < 0 })
@@ -199,7 +199,7 @@ func TestMarkersKeptOut(t *testing.T) {
 		"sealed":     func(w *world) { set(w, func(s *config.Stream) { s.Sealed = true }) },
 	} {
 		w := markingWorld(1, config.Stream{})
-		got[Published](t, w, Publish{[]Proposal{brief("a")}})
+		got[Published](t, w, Publish{Records: []Proposal{brief("a")}})
 		keepOut(w)
 		w.run(patience, nil)
 		same(t, name, []int{strings.Count(w.story(), "!"), int(got[Description](t, w, Describe{}).Records)}, []int{0, 0})
@@ -210,7 +210,7 @@ func TestMarkersKeptOut(t *testing.T) {
 // 100 µs.
 func TestMarkersOnABusyLog(t *testing.T) {
 	w := markingWorld(1, config.Stream{})
-	got[Published](t, w, Publish{[]Proposal{brief("a")}})
+	got[Published](t, w, Publish{Records: []Proposal{brief("a")}})
 	w.run(990*time.Millisecond, nil)
 	w.eager = true
 	for i := range 2000 {

@@ -8,7 +8,6 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/proto/unapplied"
-	"github.com/millstream-io/millstream/state"
 )
 
 // Limits of publishes.
@@ -31,8 +30,8 @@ type publisher struct {
 
 	end record.Offset // the log reaches at least so far, or will
 
-	// An append without a response, of this incarnation or an earlier one, may have stored message ids. The response to any later
-	// append bounds their offsets.
+	// An append without a response, of this incarnation or an earlier one, may have stored message ids or fired schedules. The
+	// response to any later append bounds their offsets.
 	bounded   bool
 	boundedAt record.Offset
 	doubt     uint64 // responses up to this token give no such bound
@@ -42,10 +41,12 @@ type publisher struct {
 	lostSince time.Time          // since when other gateways have always written first
 }
 
-// publishing is one Publish, or one round of markers.
+// publishing is one Publish, or one round of markers or of schedules.
 type publishing struct {
 	req       ReqID
+	coupling  Coupling
 	markers   bool
+	firings   []firing // of a round of schedules, one for each proposal
 	view      View
 	proposals []Proposal
 	receipts  []Receipt
@@ -54,12 +55,15 @@ type publishing struct {
 	open      int // receipts that are not final
 	abandoned bool
 	timer     timer
+
+	lastFlight *flight // for UntilRejected: the draft in which a proposal was last decided
 }
 
 // flight is one append in flight, and the receipts that are valid if it commits.
 type flight struct {
 	token      uint64
 	guarded    bool // it was decided on a log that ends at base, and fails at any other log end
+	fires      bool // its records are those of schedules
 	records    int
 	base       record.Offset
 	landed     bool
@@ -90,7 +94,7 @@ func (c *Core) onPublish(r Request, body Publish) {
 		c.reply(r.Req, fault.New(fault.ThrottlingQuotaExceeded, "%d bytes wait to be published to %s already", c.pub.bytes, c.name).
 			WithHint("slow down and try again"))
 	default:
-		c.enqueue(&publishing{req: r.Req, view: r.View, proposals: body.Records}, c.lastMoment(r.Deadline))
+		c.enqueue(&publishing{req: r.Req, coupling: body.Coupling, view: r.View, proposals: body.Records}, c.lastMoment(r.Deadline))
 	}
 }
 
@@ -126,7 +130,7 @@ func (c *Core) publish() {
 func (c *Core) fill(d *draft) {
 	for len(c.pub.line) > 0 {
 		p := c.pub.line[0]
-		for ; p.next < len(p.proposals); p.next++ {
+		for p.next < len(p.proposals) {
 			if !c.decide(d, p) {
 				return
 			}
@@ -143,8 +147,8 @@ func (c *Core) send(d *draft) {
 	c.pub.token++
 	d.token = c.pub.token
 	c.pub.flights = append(c.pub.flights, d.flight)
-	a := Append{Token: d.token, Frame: state.ShrinkFrame(d.batch.Frame())}
-	if d.guarded {
+	a := Append{Token: d.token, Frame: d.frame()}
+	if d.guarded && (!d.fires || !c.pub.bounded) { // see firing.go
 		end := d.base
 		a.ExpectEnd = &end
 	}
@@ -191,7 +195,7 @@ func (c *Core) abandon(p *publishing, err error) {
 // conclude makes a receipt final.
 func (c *Core) conclude(p *publishing, i int) {
 	switch verdict := p.receipts[i].Verdict; {
-	case p.markers: // no client has published them
+	case p.markers, p.firings != nil: // no client has published them
 	case verdict == Stored:
 		c.out.Counts.Stored++
 	case verdict == Duplicate:
@@ -205,9 +209,12 @@ func (c *Core) conclude(p *publishing, i int) {
 	}
 	c.pub.bytes -= p.bytes
 	c.timers.stop(&p.timer)
-	if p.markers {
+	switch {
+	case p.markers:
 		c.onMarked(p.receipts)
-	} else {
+	case p.firings != nil:
+		c.onFired(p)
+	default:
 		c.reply(p.req, Published{Receipts: p.receipts})
 	}
 }
@@ -285,7 +292,7 @@ func (c *Core) decideAgain(f *flight, err error) {
 // failFlight fails the proposals that waited for a flight that was rejected, or whose outcome is unknown.
 func (c *Core) failFlight(f *flight, err error) {
 	c.pub.forget(f)
-	if len(f.ids) > 0 && !refusedForSure(err) {
+	if (len(f.ids) > 0 || f.fires) && !refusedForSure(err) {
 		c.pub.bounded, c.pub.doubt = false, max(c.pub.doubt, f.token)
 	}
 	for _, r := range f.dependents {

@@ -95,10 +95,10 @@ func TestVerdicts(t *testing.T) {
 			[]Proposal{a, a, proposal("a", "v", nats.HeaderRollup, "sub")}, []Receipt{is(Stored, 1), is(TooManyOfSubject, 0), is(Stored, 2)}},
 		"sealed": {config.Stream{Sealed: true}, []Proposal{a}, []Receipt{is(Sealed, 0)}},
 	} {
-		same(t, name, got[Published](t, newWorld(1, &c.stream), Publish{c.proposals}).Receipts, c.want)
+		same(t, name, got[Published](t, newWorld(1, &c.stream), Publish{Records: c.proposals}).Receipts, c.want)
 		w, receipts := newWorld(1, &c.stream), []Receipt{}
 		for _, p := range c.proposals {
-			receipts = append(receipts, got[Published](t, w, Publish{[]Proposal{p}}).Receipts...)
+			receipts = append(receipts, got[Published](t, w, Publish{Records: []Proposal{p}}).Receipts...)
 		}
 		same(t, name+", one by one", receipts, c.want)
 	}
@@ -112,7 +112,7 @@ func TestSharedAppends(t *testing.T) {
 		w.settings.MaxBatchBytes = batchBytes
 		w.restart()
 		for i := range 100 {
-			w.send(w.life, Publish{[]Proposal{afterSubject(proposal(fmt.Sprint(i), strings.Repeat("v", 40)), "", 0)}}, func(any) {})
+			w.send(w.life, Publish{Records: []Proposal{afterSubject(proposal(fmt.Sprint(i), strings.Repeat("v", 40)), "", 0)}}, func(any) {})
 		}
 		w.run(patience, nil)
 		same(t, "records, appends and saves", []int{len(w.log), w.appends, w.saves}, []int{100, want, 0})
@@ -122,17 +122,18 @@ func TestSharedAppends(t *testing.T) {
 // Goal: an open transaction holds up only the publishes that depend on it, and those say why. Method: all kinds after one.
 func TestOpenTransaction(t *testing.T) {
 	w := newWorld(1, &config.Stream{DuplicateWindow: time.Minute})
-	got[Published](t, w, Publish{[]Proposal{withID("a", "0")}})
+	got[Published](t, w, Publish{Records: []Proposal{withID("a", "0")}})
 	w.produce("x", true)
 	w.run(time.Second, nil)
 	var held Published
-	w.send(w.life, Publish{[]Proposal{afterSubject(proposal("x", "v"), "", 0)}}, func(a any) { held = a.(Published) })
-	same(t, "id", got[Published](t, w, Publish{[]Proposal{withID("a", "1")}}).Receipts, []Receipt{{Sequence: 3}})
-	same(t, "again", got[Published](t, w, Publish{[]Proposal{withID("a", "1")}}).Receipts, []Receipt{{Verdict: Duplicate, Sequence: 3}})
+	w.send(w.life, Publish{Records: []Proposal{afterSubject(proposal("x", "v"), "", 0)}}, func(a any) { held = a.(Published) })
+	same(t, "id", got[Published](t, w, Publish{Records: []Proposal{withID("a", "1")}}).Receipts, []Receipt{{Sequence: 3}})
+	same(t, "again", got[Published](t, w, Publish{Records: []Proposal{withID("a", "1")}}).Receipts,
+		[]Receipt{{Verdict: Duplicate, Sequence: 3}})
 	if r := held.Receipts[0]; r.Verdict != Failed || !strings.Contains(r.Err.Error(), "transaction") {
 		t.Errorf("the condition: %+v", r)
 	}
-	w.send(w.life, Publish{[]Proposal{afterSubject(proposal("x", "v"), "", 0)}}, func(a any) { held = a.(Published) })
+	w.send(w.life, Publish{Records: []Proposal{afterSubject(proposal("x", "v"), "", 0)}}, func(a any) { held = a.(Published) })
 	w.run(2*time.Second, nil)
 	w.endTransaction(true)
 	w.run(time.Second, nil)
@@ -151,11 +152,11 @@ func TestBusyLog(t *testing.T) {
 	}
 	flood()
 	var held Published
-	w.send(w.life, Publish{[]Proposal{withID("a", "0")}}, func(a any) { held = a.(Published) })
+	w.send(w.life, Publish{Records: []Proposal{withID("a", "0")}}, func(a any) { held = a.(Published) })
 	w.run(200*time.Millisecond, nil)
 	same(t, "the first id", held.Receipts[0].Verdict, Stored)
-	w.send(w.life, Publish{[]Proposal{afterSubject(proposal("b", "v"), "", 0)}}, func(a any) { held = a.(Published) })
-	same(t, "behind the condition", got[Published](t, w, Publish{[]Proposal{withID("a", "1")}}).Receipts[0].Verdict, Stored)
+	w.send(w.life, Publish{Records: []Proposal{afterSubject(proposal("b", "v"), "", 0)}}, func(a any) { held = a.(Published) })
+	same(t, "behind the condition", got[Published](t, w, Publish{Records: []Proposal{withID("a", "1")}}).Receipts[0].Verdict, Stored)
 	if r := held.Receipts[0]; r.Verdict != Failed || !strings.Contains(r.Err.Error(), "others wrote") {
 		t.Errorf("the condition: %+v", r)
 	}

@@ -10,10 +10,13 @@ import (
 
 // Publish appends records, each if the state of the stream after the previous ones allows it. The response is Published, once
 // they are committed. Publishes of one caller keep their order. The core owns the bytes.
-type Publish struct{ Records []Proposal }
+type Publish struct {
+	Records  []Proposal
+	Coupling Coupling
+}
 
-// Proposal is a record with its conditions. Message id, rollup and time to live are headers of the record, since they have to
-// be read from the log again. Sequences are offsets + 1, and 0 is none.
+// Proposal is a record with its conditions. Message id, rollup, time to live, increment and schedule are headers of the record,
+// since they have to be read from the log again. Sequences are offsets + 1, and 0 is none.
 type Proposal struct {
 	Record record.Record
 
@@ -38,6 +41,10 @@ const (
 	TooManyOfSubject
 	Sealed
 	Failed // Receipt.Err says why; after a time-out or a change of the leader it may have been appended
+
+	DuplicateInBatch // the stream has a message id of an atomic batch already
+	NotACounter      // the newest record of the subject has no total
+	NotASchedule     // the newest record of the subject in nats.HeaderScheduler is no schedule
 )
 
 // Receipt is the response to a Proposal.
@@ -45,6 +52,7 @@ type Receipt struct {
 	Verdict  Verdict
 	Sequence uint64 // of the record, of its first copy, or what the condition has found instead
 	LastID   string // for WrongLastID
+	Total    string // of a counter, with this Stored increment
 	Err      error
 }
 

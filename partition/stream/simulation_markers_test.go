@@ -26,7 +26,7 @@ func (s *simulation) writeBrief() {
 	ttl := time.Duration(1+s.rand.IntN(60)) * time.Millisecond
 	p := proposal(briefKeys+s.key(), "brief", record.HeaderTTL, ttl.String())
 	if n := s.rand.IntN(16); n < 8 {
-		s.request(s.life, Publish{[]Proposal{p}}, func(any) {})
+		s.request(s.life, Publish{Records: []Proposal{p}}, func(any) {})
 	} else {
 		s.produceRecord(p.Record, n == 8)
 	}

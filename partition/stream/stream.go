@@ -14,7 +14,8 @@ type Config struct {
 	Name     string // for errors: "orders/0"
 	Topic    record.TopicID
 	Settings Settings
-	Cache    func(wipe bool) (index.Cache, error) // as index.Options.Open; a Step calls it
+	Cache    func(wipe bool) (index.Cache, error)      // as index.Options.Open; a Step calls it
+	Zone     func(name string) (*time.Location, error) // as time.LoadLocation; a Step calls it. Nil: there are no zones.
 }
 
 // Core is one incarnation of a stream. One goroutine at a time uses it.
@@ -22,7 +23,9 @@ type Core struct {
 	name     string
 	topic    record.TopicID
 	cache    func(wipe bool) (index.Cache, error)
+	loadZone func(name string) (*time.Location, error)
 	settings Settings
+	mappings mappings
 
 	now     time.Time     // by the node's own clock: for deadlines, backoffs and timers
 	wall    time.Time     // by the median clock: for the index, the queues, and timestamps
@@ -46,6 +49,11 @@ type Core struct {
 	marking marking
 	saver   saver
 	trimmer trimmer
+	skipper skipper
+
+	reads      reads
+	totals     totals
+	scheduling scheduling
 
 	queues        map[string]*slot
 	names         []string // of the queues, ascending
@@ -66,11 +74,13 @@ type Core struct {
 
 // New returns a core. Its first Step requests the rows.
 func New(cfg Config) *Core {
-	return &Core{
-		name: cfg.Name, topic: cfg.Topic, cache: cfg.Cache, settings: cfg.Settings,
+	c := &Core{
+		name: cfg.Name, topic: cfg.Topic, cache: cfg.Cache, loadZone: cfg.Zone, settings: cfg.Settings,
 		queues: map[string]*slot{}, takers: map[ReqID]*taker{}, deadLetterWrites: map[uint64]deadLetterWrite{},
-		pub: publisher{ids: map[string]idPlace{}},
+		pub: publisher{ids: map[string]idPlace{}}, totals: totals{},
 	}
+	c.compileMappings()
+	return c
 }
 
 // Step takes events in order, and returns what must happen. It reads no clock, and does no I/O except through the index's cache.
@@ -134,6 +144,10 @@ func (c *Core) accept(in Input) {
 		c.onSaved(in.Err)
 	case Fetched:
 		c.onFetched(in)
+	case Read:
+		c.onRead(in)
+	case Skipped:
+		c.onSkipped(in.Err)
 	case Watched:
 		c.onWatched(in.View)
 	case Appended:
@@ -158,9 +172,11 @@ func (c *Core) advance() {
 	}
 	if !c.paused {
 		c.mark()
+		c.fireSchedules()
 		c.serve()
 	}
 	c.publish()
+	c.read()
 	c.watch()
 	if c.serving || c.unindexed.used {
 		c.save()
@@ -187,6 +203,9 @@ func (c *Core) ready() bool { return c.serving && !c.sweeping }
 func (c *Core) onConfigure(s Settings) {
 	old := c.settings
 	c.settings = s
+	if s.Stream != old.Stream {
+		c.compileMappings()
+	}
 	if c.serving {
 		c.index.SetLimits(s.Limits)
 		if c.index.Unsaved() {
@@ -195,7 +214,8 @@ func (c *Core) onConfigure(s Settings) {
 	}
 	switch {
 	case c.index == nil:
-	case s.Prefix != old.Prefix, s.maxSubjects() != old.maxSubjects(), !c.serving && s.Limits != old.Limits:
+	case s.Prefix != old.Prefix, s.maxSubjects() != old.maxSubjects(), !c.serving && s.Limits != old.Limits,
+		c.rules().AllowSchedules != rulesOf(old).AllowSchedules:
 		c.reindex()
 	case c.serving && c.rules().Retention != rulesOf(old).Retention:
 		c.beginRetention()

@@ -37,6 +37,7 @@ type world struct {
 
 	life    *life
 	lossy   bool // answers and requests get lost
+	entries bool // a new leader keeps or drops each append as a whole, as the real log does
 	eager   bool // a fetch gets all there is
 	defect  defect
 	refusal error // of all saves
@@ -55,6 +56,7 @@ type event struct {
 type logged struct {
 	record.Record
 	marker, inTransaction, aborted, compacted bool
+	continues                                 bool // the append of the record before it
 }
 
 func (l *logged) visible() bool { return !l.marker && !l.aborted }
@@ -141,6 +143,9 @@ func (w *world) depose() *life {
 	old.view = w.viewOf(old)
 	w.term++
 	keep := int(w.committed) + w.rand.IntN(len(w.log)-int(w.committed)+1)
+	for w.entries && keep < len(w.log) && w.log[keep].continues {
+		keep--
+	}
 	if w.defect == "log loses its tail" && w.openAt < 0 {
 		keep = max(int(w.start), keep-3)
 	}
@@ -261,6 +266,9 @@ func (w *world) act(l *life, e Effects) {
 		l.fetch = e.Fetch
 		w.soon(w.feed)
 	}
+	if e.Read != nil {
+		w.soon(func() { w.give(l, Read(w.fetchFor(l, e.Read.From))) })
+	}
 	if e.Trim > 0 {
 		w.soon(func() {
 			if l.term == w.term {
@@ -304,6 +312,8 @@ func (w *world) append(l *life, a Append) {
 			answer(0, fault.New(fault.FencedLeaderEpoch, "the term is over"))
 		case a.ExpectEnd != nil && *a.ExpectEnd != end && w.defect != "appends are not guarded":
 			answer(0, fault.New(fault.ConditionFailed, "the log %w", record.EndsAt(end)))
+		case w.defect == "appends lose their first record":
+			w.write(decode(a.Frame)[1:], func(err error) { answer(end, err) })
 		default:
 			w.write(decode(a.Frame), func(err error) { answer(end, err) })
 		}
@@ -311,13 +321,11 @@ func (w *world) append(l *life, a Append) {
 }
 
 func decode(frame []byte) (records []logged) {
-	var reader record.Reader
-	b := record.Batch(frame[state.FrameRoom:])
-	must(b.Check() == nil && reader.Open(b, 0) == nil, "the frame is no batch")
-	for r := (record.Record{}); reader.Next(&r); r = (record.Record{}) {
-		r.Headers = slices.Clone(r.Headers)
-		records = append(records, logged{Record: r})
-	}
+	err := eachRecord([][]byte{frame[state.FrameRoom:]}, func(r *record.Record) {
+		records = append(records, logged{Record: *r, continues: len(records) > 0})
+		records[len(records)-1].Headers = slices.Clone(r.Headers)
+	}, func(b record.Batch) { must(b.Check() == nil, "a batch is damaged") })
+	must(err == nil, "the frame has no batches")
 	return records
 }
 
@@ -371,8 +379,14 @@ func (w *world) feed() {
 	if l.fetch == nil || l.fetch.From >= w.stable() || w.defect == "fetches hang" {
 		return
 	}
-	from, in := l.fetch.From, Fetched{View: w.viewOf(l), Err: w.maybe(errLost)}
-	if l.fetch = nil; from < w.start {
+	from := l.fetch.From
+	l.fetch = nil
+	w.give(l, w.fetchFor(l, from))
+}
+
+func (w *world) fetchFor(l *life, from record.Offset) Fetched {
+	in := Fetched{View: w.viewOf(l), Err: w.maybe(errLost)}
+	if from < w.start {
 		in.Err = fault.New(fault.OffsetOutOfRange, "the log starts later")
 	}
 	most := 1 + w.rand.IntN(40)
@@ -384,7 +398,7 @@ func (w *world) feed() {
 			in.Batches = append(in.Batches, w.batchOf(r))
 		}
 	}
-	w.give(l, in)
+	return in
 }
 
 func (w *world) batchOf(r logged) []byte {

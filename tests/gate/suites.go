@@ -98,7 +98,7 @@ func simulationSuites(z *sizes) []step {
 			args: []string{first, "-tier-seeds=" + z.count("TIER_SEEDS", 500, 10_000)},
 		}),
 		suite("sim/streams", 5, natsAPI, nil, goTest{
-			packages: "./partition/queue ./partition/stream", run: "^Test(Share)?Seeds$",
+			packages: "./partition/queue ./partition/stream", run: "^Test(Share|Publishing)?Seeds$",
 			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
 		}),
 		suite("sim/groups", 15, "partition/machine/group/... partition/assign", nil, goTest{

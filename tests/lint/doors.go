@@ -95,7 +95,7 @@ var doors = map[string][]string{
 	"cluster/gateway/nats/jetstream": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"partition/config", "partition/queue", "partition/stream", "proto/access", "proto/fault", "proto/nats", "proto/nats/jsapi",
-		"proto/record",
+		"proto/nats/mapping", "proto/nats/schedule", "proto/record",
 	},
 	"cluster/gateway/grpc": {
 		"cluster/gateway/internal/unsent", "cluster/gateway/internal/places",

@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/probe"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
+	natsproto "github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -30,6 +31,20 @@ func (s *Set) NewRouter(post func(to record.MemberID, parts [][]byte, done func(
 		MemberBytes: subscriptions, ConnectionBytes: min(router.DefaultConnectionBytes, subscriptions/4*3),
 		OutboxBytes: plan.Outbox(router.DefaultOutboxBytes), Observer: s.c.Metrics.Router(), Post: post,
 	})
+}
+
+// Republisher returns the function by which streams send messages to the subscribers of all nodes; nil without a router.
+func (*Set) Republisher(r *router.Router) func([]natsproto.Message) {
+	if r == nil {
+		return nil
+	}
+	return func(messages []natsproto.Message) {
+		out := make([]router.Outgoing, len(messages))
+		for i, m := range messages {
+			out[i] = router.Outgoing{To: m.Subject, Message: m}
+		}
+		r.Send(out)
+	}
 }
 
 // NATSConfig is what the NATS gateway needs of its node.

@@ -17,8 +17,12 @@ func (r *Relay) Publish(at broker.At, p stream.Publish, done func(stream.Publish
 	}
 	at.Deadline = r.by(at.Deadline)
 	to := target{broker.TopicRef{Name: at.Topic, ID: at.TopicID}, at.Partition}
-	r.write(at.Who, to, at.Deadline, &publishCall{at: at, records: p.Records, done: done})
+	r.write(at.Who, to, at.Deadline, &publishCall{at: at, records: p.Records, coupling: p.Coupling, done: done})
 }
+
+// publishCoupled is a Publish with a stream.Coupling. It is a separate message because 0.3.0 lacks that field. Streams allow batches
+// only after meta.KnowPublishing.
+type publishCoupled struct{ ofStream[stream.Publish] }
 
 // publishCall is a Publish in progress. A stream may need several appends for it, so an old leader may have stored only its beginning.
 // Each attempt sends the records from the index from on, and its receipts replace those of the earlier attempt:
@@ -30,9 +34,10 @@ func (r *Relay) Publish(at broker.At, p stream.Publish, done func(stream.Publish
 // request is the caller's error only while from is 0. Later it becomes the receipt of each remaining record, so that the caller still
 // learns which records are stored.
 type publishCall struct {
-	at      broker.At
-	records []stream.Proposal
-	done    func(stream.Published, error)
+	at       broker.At
+	records  []stream.Proposal
+	coupling stream.Coupling
+	done     func(stream.Published, error)
 
 	receipts []stream.Receipt
 	from     int   // the first record of the next attempt
@@ -40,12 +45,16 @@ type publishCall struct {
 }
 
 func (c *publishCall) send(r *Relay, to route, responded func(bool, error)) {
-	p := stream.Publish{Records: c.records[c.from:]}
+	p := stream.Publish{Records: c.records[c.from:], Coupling: c.coupling}
 	if to.member == r.o.Self {
 		r.Inner.Publish(c.at, p, func(a stream.Published, err error) { responded(c.take(a.Receipts, err)) })
 		return
 	}
-	ask(r, to, proposedBytes(p), c.at.Deadline, ofStream[stream.Publish]{c.at, p}, func(a stream.Published, err error) {
+	q := brokerRequest(ofStream[stream.Publish]{c.at, p})
+	if p.Coupling != stream.Independent {
+		q = publishCoupled{ofStream[stream.Publish]{c.at, p}}
+	}
+	ask(r, to, proposedBytes(p), c.at.Deadline, q, func(a stream.Published, err error) {
 		if err != nil || len(a.Receipts) != len(p.Records) {
 			err = r.remoteError(to.member, orShort(err))
 		}

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"time"
@@ -27,6 +28,8 @@ func streamCodecs(now func() time.Time) []actors.Codec {
 		request(205, small, now, (*writer).settle, (*reader).settle),
 		compact(206, small, func(w *writer, _ stream.Done) { w.count(0) }, func(r *reader) stream.Done { r.count(); return stream.Done{} }),
 		compact(207, bulk, (*writer).found, (*reader).found),
+		compact(209, bulk, func(w *writer, q publishCoupled) { w.publishCoupled(q, now()) },
+			func(r *reader) publishCoupled { return r.publishCoupled(now()) }),
 
 		rareRequest[stream.Find](210, now),
 		rareRequest[stream.Describe](211, now),
@@ -192,6 +195,18 @@ func (r *reader) publish() stream.Publish {
 	})}
 }
 
+func (w *writer) publishCoupled(q publishCoupled, now time.Time) {
+	w.at(q.at, now)
+	w.publish(q.request)
+	w.number(int64(q.request.Coupling))
+}
+
+func (r *reader) publishCoupled(now time.Time) (q publishCoupled) {
+	q.at, q.request = r.at(now), r.publish()
+	q.request.Coupling = stream.Coupling(r.number())
+	return q
+}
+
 func (w *writer) sequence(s *uint64) {
 	w.flag(s != nil)
 	if s != nil {
@@ -217,14 +232,18 @@ func (w *writer) published(p stream.Published) {
 		}
 		w.number(int64(c.Verdict))
 		w.number(int64(c.Sequence))
-		w.text(c.LastID)
+		w.text(cmp.Or(c.LastID, c.Total)) // the verdict says which
 		w.err(c.Err)
 	}
 }
 
 func (r *reader) published() stream.Published {
 	return stream.Published{Receipts: list(r, func() stream.Receipt {
-		return stream.Receipt{Verdict: stream.Verdict(r.number()), Sequence: uint64(r.number()), LastID: r.text(), Err: r.err()}
+		c := stream.Receipt{Verdict: stream.Verdict(r.number()), Sequence: uint64(r.number()), LastID: r.text(), Err: r.err()}
+		if c.Verdict == stream.Stored {
+			c.LastID, c.Total = "", c.LastID
+		}
+		return c
 	})}
 }
 

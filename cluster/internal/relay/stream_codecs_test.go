@@ -33,7 +33,9 @@ func streamMessages() []any {
 		ofStream[stream.Publish]{at, stream.Publish{Records: []stream.Proposal{
 			{}, {Record: full, LastSequence: new(uint64(0)), SubjectSequence: new(uint64(1 << 63)), Subject: "a.*", LastID: "\xff"},
 		}}},
+		publishCoupled{ofStream[stream.Publish]{at, stream.Publish{Records: []stream.Proposal{{}}, Coupling: stream.Atomic}}},
 		stream.Published{Receipts: []stream.Receipt{
+			{Sequence: 8, Total: "-3"},
 			{Sequence: 7}, {Verdict: stream.WrongLastID, LastID: "id"}, {Verdict: stream.Failed, Err: fault.New(fault.ConditionFailed, "no")},
 		}},
 		take{call{2, 1}, at, stream.Take{Name: "q", Claims: &stream.Claims{Gateway: 1 << 63, PinTTL: time.Minute, List: []stream.Claim{

@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -54,6 +55,8 @@ type Config struct {
 	MaxSubjects  int  // see stream.Settings
 
 	Shortage func() error // see stream.Settings
+
+	Republish func([]nats.Message) // sends messages to core NATS subscribers, and must not block; may be nil
 
 	Count  func(stream.Counts)
 	Logger *slog.Logger

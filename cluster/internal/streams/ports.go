@@ -2,6 +2,9 @@ package streams
 
 import (
 	"cmp"
+	"math"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -13,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -33,7 +37,8 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 	log, rows := partitionLog{h.c.Broker, p, *p.Ref(), term}, &rowStore{c: &h.c, p: p, term: term}
 	return streamactor.Ports{
 		Name: p.Name(), Topic: p.Partition().Topic, Settings: h.settings(p), Ahead: h.c.Ahead,
-		View: log.view, Fetch: log.fetch, Append: log.append, Trim: log.trim,
+		View: log.view, Fetch: log.fetch, Append: log.append, Trim: log.trim, Republish: h.republisher(p),
+		Skip: func(to record.Offset, deadline time.Time, done func(error)) { log.skip(to, h.c.Now(), deadline, done) },
 		Load: func(deadline time.Time, done func([]state.StateRow, error)) {
 			if !h.c.KnowsClock() { // without its rows, a stream expires nothing
 				done(nil, fault.New(fault.LeaderNotAvailable, "the leader of %s has heard no other node's clock yet", p.Name()))
@@ -49,11 +54,26 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 		Count:  h.c.Count,
 		Missed: func(m stream.MissedBy) { h.missed.note(leaderTerm{p.ID(), term}, m) },
 		Events: h.eventsOf(p),
+		BadSchedule: func(b stream.BadSchedule) {
+			h.c.Logger.Warn("schedule will not fire; publish it again with valid headers, or install its time zone on this node",
+				"topic", p.Topic().Name, "offset", b.Offset, "err", b.Err)
+		},
 		Dropped: func(d stream.Drop) {
 			h.c.Logger.Warn("share group dropped records at its delivery limit", "group", d.Group, "topic", p.Topic().Name,
 				"partition", p.Partition().Partition, "records", len(d.Offsets), "offsets", d.Offsets[:min(len(d.Offsets), maxLoggedOffsets)])
 		},
 	}
+}
+
+// republisher returns streamactor.Ports.Republish. A node without a NATS listener reaches no subscribers, and says so once per incarnation.
+func (h *Host) republisher(p broker.LocalReplica) func([]nats.Message) {
+	if h.c.Republish != nil {
+		return h.c.Republish
+	}
+	warn := sync.OnceFunc(func() {
+		h.c.Logger.Warn("stream is not republished while this node leads it; start the node with a nats listener", "topic", p.Topic().Name)
+	})
+	return func([]nats.Message) { warn() }
 }
 
 // settings returns a reader of the topic's current settings, for one incarnation. A deleted topic keeps its last settings.
@@ -76,6 +96,7 @@ func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 func (h *Host) settingsOf(t *placement.Topic, p record.Partition) stream.Settings {
 	c := &t.Config
 	s := stream.Settings{
+		Name:   strings.ReplaceAll(t.Name, ".", "_"),
 		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
 		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs, Mirrored: t.Mirrored(), FirstCopied: t.FirstCopied(p),
 	}
@@ -120,6 +141,23 @@ func (l partitionLog) append(frame []byte, expectEnd *record.Offset, deadline ti
 	}
 	m := partition.Append{Acks: -1, Epoch: l.term, Frame: frame, ExpectEnd: expectEnd, Deadline: deadline}
 	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) { done(a.Base, cmp.Or(err, a.Err)) })
+}
+
+// skip appends a batch without records just before an offset, as compaction leaves them.
+func (l partitionLog) skip(to record.Offset, now, deadline time.Time, done func(error)) {
+	if err := l.checkWritable(); err != nil {
+		done(err)
+		return
+	}
+	var b record.Builder
+	_ = b.Append(&record.Record{TimestampMs: now.UnixMilli()}) // fails only beyond 2 GiB
+	frame := record.Batch(b.Frame()).AppendEmptied(make([]byte, state.FrameRoom))
+	record.Batch(frame[state.FrameRoom:]).SetBaseOffset(to - 1)
+	m := partition.Append{
+		Acks: -1, Epoch: l.term, Frame: frame, ExpectEnd: new(record.Offset(0)), Deadline: deadline,
+		Keep: true, KeepEpoch: math.MaxInt16, // the fence of a promotion is for mirrors
+	}
+	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) { done(cmp.Or(err, a.Err)) })
 }
 
 func (l partitionLog) trim(to record.Offset, deadline time.Time, done func(error)) {

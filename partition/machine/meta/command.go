@@ -110,6 +110,8 @@ func alterTopic(id record.TopicID, c config.Change) Command {
 // versionOf is the oldest version that knows what these settings ask for.
 func versionOf(t config.Topic) uint32 {
 	switch {
+	case t.Stream.NeedsPublishing():
+		return versionOfProtection
 	case t.Tiering != nil:
 		return versionOfObjectStorage
 	case ofMarkers(t):

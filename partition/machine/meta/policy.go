@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -87,7 +88,7 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if err := p.checkTiering(t, config.Topic{}, topic); err != nil {
 		return PlannedTopic{}, err
 	}
-	if err := checkValidation(t, topic.Overrides); err != nil {
+	if err := cmp.Or(checkValidation(t, topic.Overrides), checkPublishing(t, n.Name, topic)); err != nil {
 		return PlannedTopic{}, err
 	}
 	mirrored, rises := n.Origin.Mirror != "", false
@@ -232,7 +233,7 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 	if err := p.checkTiering(t, topic.Config, after); err != nil {
 		return Command{}, err
 	}
-	if err := checkValidation(t, change.Set); err != nil {
+	if err := cmp.Or(checkValidation(t, change.Set), checkPublishing(t, topic.Name, t.Config.Topic(topic.Name, after.Overrides))); err != nil {
 		return Command{}, err
 	}
 	c := withValidation(alterTopic(topic.ID, change), change.Set)

@@ -29,12 +29,12 @@ func withValidation(c Command, settings map[string]string) Command {
 	return c
 }
 
-// validationSnapshot is the least version of a snapshot as far as schema id validation goes. It came with the same release as
-// encryption, and shares its versions.
+// validationSnapshot is the least version of a snapshot as far as schema id validation and KnowPublishing go. They came with the
+// same release as encryption, and share its versions.
 func validationSnapshot(t *placement.Table) uint32 {
 	for _, topic := range t.Topics {
 		switch {
-		case !config.NamesValidation(topic.Config.Overrides):
+		case !config.NamesValidation(topic.Config.Overrides) && !topic.Config.Stream.NeedsPublishing():
 		case t.Tiered:
 			return snapshotOfEncryptedTiering
 		default:

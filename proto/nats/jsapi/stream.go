@@ -36,18 +36,32 @@ type StreamConfig struct {
 	AllowMsgTTL            bool          `json:"allow_msg_ttl,omitempty"`
 	SubjectDeleteMarkerTTL time.Duration `json:"subject_delete_marker_ttl,omitempty"`
 
+	FirstSeq           uint64            `json:"first_seq,omitempty"`
+	SubjectTransform   *SubjectTransform `json:"subject_transform,omitempty"`
+	RePublish          *RePublish        `json:"republish,omitempty"`
+	AllowMsgCounter    bool              `json:"allow_msg_counter,omitempty"`
+	AllowMsgSchedules  bool              `json:"allow_msg_schedules,omitempty"`
+	AllowAtomicPublish bool              `json:"allow_atomic,omitempty"`
+	AllowBatchPublish  bool              `json:"allow_batched,omitempty"`
+
 	// Unsupported features. They are parsed only to be rejected.
-	Mirror             map[string]any `json:"mirror,omitempty"`
-	Sources            []any          `json:"sources,omitempty"`
-	SubjectTransform   map[string]any `json:"subject_transform,omitempty"`
-	RePublish          map[string]any `json:"republish,omitempty"`
-	Placement          *Placement     `json:"placement,omitempty"`
-	FirstSeq           uint64         `json:"first_seq,omitempty"`
-	Template           string         `json:"template_owner,omitempty"`
-	AllowMsgCounter    bool           `json:"allow_msg_counter,omitempty"`
-	AllowMsgSchedules  bool           `json:"allow_msg_schedules,omitempty"`
-	AllowAtomicPublish bool           `json:"allow_atomic,omitempty"`
-	AllowBatchPublish  bool           `json:"allow_batched,omitempty"`
+	Mirror    map[string]any `json:"mirror,omitempty"`
+	Sources   []any          `json:"sources,omitempty"`
+	Placement *Placement     `json:"placement,omitempty"`
+	Template  string         `json:"template_owner,omitempty"`
+}
+
+// SubjectTransform rewrites the subjects of messages before they are stored.
+type SubjectTransform struct {
+	Source      string `json:"src"`
+	Destination string `json:"dest"`
+}
+
+// RePublish sends stored messages to core subscribers.
+type RePublish struct {
+	Source      string `json:"src,omitempty"`
+	Destination string `json:"dest"`
+	HeadersOnly bool   `json:"headers_only,omitempty"`
 }
 
 // StreamConsumerLimits bound the consumers of a stream, and are their defaults.

@@ -21,6 +21,9 @@ type batch struct {
 	builder   *record.Builder   // if it is appended directly to the log
 	proposals []stream.Proposal // if it is checked against the stream's index
 
+	atomicID string   // if the proposals are an atomic batch. Only its commit has a sender.
+	fast     fastPart // its senders have no inboxes
+
 	inboxes []byte // concatenated
 	senders []sender
 
@@ -60,7 +63,7 @@ func (b *batch) add(p *proposal, inbox []byte, size int) {
 		_ = b.builder.Append(&p.Record) // fails only beyond 2 GiB
 	}
 	b.size += size
-	b.silent = b.silent || len(inbox) == 0
+	b.silent = b.silent || len(inbox)+len(b.fast.inbox) == 0
 	b.inboxes = append(b.inboxes, inbox...)
 	b.senders = append(b.senders, sender{len(b.inboxes), p.identified && !p.conditional() && b.st.config.DuplicateWindow > 0})
 }
@@ -78,12 +81,12 @@ func (b *batch) start() {
 	s := b.p.s
 	at := b.st.at(b.p.client.Who(), s.deadline())
 	if b.decided {
-		s.port.Publish(at, stream.Publish{Records: b.proposals}, func(a stream.Published, err error) {
+		s.port.Publish(at, stream.Publish{Records: b.proposals, Coupling: b.coupling()}, func(a stream.Published, err error) {
 			b.finish(func(i int) stream.Receipt {
 				if err != nil {
 					return stream.Receipt{Verdict: stream.Failed, Err: err}
 				}
-				return a.Receipts[i]
+				return a.Receipts[len(a.Receipts)-len(b.senders)+i]
 			})
 		})
 		return
@@ -102,16 +105,30 @@ func (b *batch) start() {
 	})
 }
 
+func (b *batch) coupling() stream.Coupling {
+	switch {
+	case b.atomicID != "":
+		return stream.Atomic
+	case b.fast.fastBatch != nil && !b.fast.gapsOK:
+		return stream.UntilRejected
+	}
+	return stream.Independent
+}
+
 // finish responds to all messages, and releases the charge.
 func (b *batch) finish(receipt func(i int) stream.Receipt) {
 	p, charge := b.p, b.charge()
-	if b.silent {
+	if b.fast.fastBatch != nil {
+		b.concludeFast(receipt)
+	} else if b.silent {
 		b.countUnstored(func(i int) *apiError { r := receipt(i); return receiptError(&r) })
 	}
 	close(b.done)
 	b.answer(func(i int) nats.Message {
 		r, start := receipt(i), len(b.answers)
 		switch err := receiptError(&r); {
+		case err == nil && b.atomicID != "":
+			b.answers = appendBatchReceipt(b.answers, b.st, &r, b.atomicID, uint64(len(b.proposals)))
 		case err == nil:
 			b.answers = appendReceipt(b.answers, b.st, &r)
 		case err.ErrCode == errUnavailable.ErrCode && b.senders[i].repeatable:
@@ -129,7 +146,11 @@ func (b *batch) finish(receipt func(i int) stream.Receipt) {
 
 // rejectUnstarted rejects a batch that was not started. Nothing was appended, so clients may publish it again.
 func (b *batch) rejectUnstarted() {
-	b.countUnstored(func(int) *apiError { return errUnavailable })
+	if b.fast.fastBatch != nil {
+		b.concludeFast(func(int) stream.Receipt { return stream.Receipt{Verdict: stream.Failed, Err: errUnavailable} })
+	} else {
+		b.countUnstored(func(int) *apiError { return errUnavailable })
+	}
 	b.answer(func(int) nats.Message { return nats.Message{Header: noResponders} })
 }
 
@@ -139,12 +160,17 @@ func (b *batch) countUnstored(refusal func(i int) *apiError) {
 	for i, s := range b.senders {
 		if s.inboxEnd > begin {
 			begin = s.inboxEnd
-		} else if err := refusal(i); err != nil && err.ErrCode == errUnavailable.ErrCode {
-			b.p.s.unstored(LossUnavailable)
-		} else if err != nil {
-			b.p.s.unstored(LossRefused)
+		} else if err := refusal(i); err != nil {
+			b.p.s.unstored(lossOf(err))
 		}
 	}
+}
+
+func lossOf(err *apiError) Loss {
+	if err.ErrCode == errUnavailable.ErrCode {
+		return LossUnavailable
+	}
+	return LossRefused
 }
 
 // answer sends all responses at once, and recycles the batch.
@@ -159,6 +185,10 @@ func (b *batch) answer(message func(i int) nats.Message) {
 	if len(b.out) > 0 {
 		b.p.client.Send(b.out)
 	}
+	b.recycle()
+}
+
+func (b *batch) recycle() {
 	*b = batch{inboxes: b.inboxes[:0], senders: b.senders[:0], answers: b.answers[:0], out: b.out[:0]}
 	batches.Put(b)
 }
@@ -170,7 +200,18 @@ func appendReceipt(dst []byte, st *streamView, r *stream.Receipt) []byte {
 	if r.Verdict == stream.Duplicate {
 		dst = append(dst, `,"duplicate":true`...)
 	}
+	if r.Total != "" {
+		dst = append(append(append(dst, `,"val":"`...), r.Total...), '"')
+	}
 	return append(dst, '}')
+}
+
+// appendBatchReceipt writes the acknowledgement of a batch of count messages, from the receipt of its last.
+func appendBatchReceipt(dst []byte, st *streamView, r *stream.Receipt, id string, count uint64) []byte {
+	quoted, _ := json.Marshal(id) // a string
+	dst = appendReceipt(dst, st, r)
+	dst = append(append(append(dst[:len(dst)-1], `,"batch":`...), quoted...), `,"count":`...)
+	return append(strconv.AppendUint(dst, count, 10), '}')
 }
 
 func appendError(dst []byte, st *streamView, err *apiError) []byte {

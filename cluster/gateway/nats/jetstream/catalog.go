@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/nats"
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
+	"github.com/millstream-io/millstream/proto/nats/mapping"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -26,8 +27,11 @@ type streamView struct {
 	prefix    string         // the part of subjects that keys omit
 	config    *config.Stream // never nil; the zero value if no subjects are bound
 	client    clientSettings
+	transform *mapping.Mapping // of the subjects of publishes; may be nil
 
-	conditionMs *atomic.Int64 // when a publish last had a condition; all views of one topic share it
+	// All views of one topic share these.
+	conditionMs *atomic.Int64 // when a publish last had a condition
+	openBatches *atomic.Int64
 }
 
 // clientSettings is the stream settings that the engine stores for clients but does not use: config.Stream.Client.
@@ -37,7 +41,7 @@ type clientSettings struct {
 	Storage        js.StorageType          `json:"storage,omitempty"`
 	Compression    js.StoreCompression     `json:"compression,omitempty"`
 	PersistMode    js.PersistModeType      `json:"persist_mode,omitempty"`
-	FirstSeq       uint64                  `json:"first_seq,omitempty"`
+	FirstSeq       uint64                  `json:"first_seq,omitempty"` // 0 or 1, which are the same
 	NoAck          bool                    `json:"no_ack,omitempty"`
 	AllowDirect    bool                    `json:"allow_direct,omitempty"`
 	MirrorDirect   bool                    `json:"mirror_direct,omitempty"`
@@ -55,12 +59,14 @@ func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_"
 
 func newView(t broker.Topic) *streamView {
 	st := &streamView{
-		name: streamName(t.Name), topic: t, prefix: t.Config.SubjectPrefix(t.Name), config: t.Config.Stream, conditionMs: new(atomic.Int64),
+		name: streamName(t.Name), topic: t, prefix: t.Config.SubjectPrefix(t.Name), config: t.Config.Stream,
+		conditionMs: new(atomic.Int64), openBatches: new(atomic.Int64),
 	}
 	if st.config == nil {
 		st.config, st.client.AllowDirect = &config.Stream{}, true
 		return st
 	}
+	st.transform = st.config.Transform.Compile()
 	// A manually set topic setting may contain anything. What cannot be parsed counts as not set.
 	_ = json.Unmarshal(st.config.Client, &st.client)
 	return st
@@ -148,7 +154,7 @@ func (s *Service) current() *catalog {
 			before := st
 			st = newView(t)
 			if before != nil {
-				st.conditionMs = before.conditionMs
+				st.conditionMs, st.openBatches = before.conditionMs, before.openBatches
 			}
 		}
 		c.byName[st.name] = st

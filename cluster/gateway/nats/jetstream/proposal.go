@@ -1,8 +1,9 @@
 package jetstream
 
 import (
-	"bytes"
+	"cmp"
 	"math"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -23,24 +24,17 @@ const (
 
 // The errors of a publish.
 var (
-	errOtherStream     = &apiError{400, 10060, "expected stream does not match"}
-	errWrongLastID     = &apiError{400, 10070, ""}
-	errWrongSequence   = &apiError{400, 10071, ""}
-	errNotStored       = &apiError{503, 10077, ""}
-	errHeaderTooLarge  = &apiError{400, 10097, "header size exceeds maximum allowed of 64k"}
-	errRollup          = &apiError{500, 10111, "rollup not permitted"}
-	errInvalidTTL      = &apiError{400, 10165, "invalid per-message TTL"}
-	errNoTTL           = &apiError{400, 10166, "per-message TTL is disabled"}
-	errNoCounters      = &apiError{400, 10168, "message counters is disabled"}
-	errNoAtomicBatches = &apiError{400, 10174, "atomic publish is disabled"}
-	errNoSchedules     = &apiError{400, 10188, "message schedules is disabled"}
-	errSubjectAlone    = &apiError{400, 10193, "missing sequence for expected last sequence per subject"}
-	errNoFastBatches   = &apiError{400, 10205, "batch publish is disabled"}
-	errSourceHeader    = &apiError{400, 10227, "message stream source header is not allowed"}
+	errOtherStream    = &apiError{400, 10060, "expected stream does not match"}
+	errWrongLastID    = &apiError{400, 10070, ""}
+	errWrongSequence  = &apiError{400, 10071, ""}
+	errNotStored      = &apiError{503, 10077, ""}
+	errHeaderTooLarge = &apiError{400, 10097, "header size exceeds maximum allowed of 64k"}
+	errRollup         = &apiError{500, 10111, "rollup not permitted"}
+	errInvalidTTL     = &apiError{400, 10165, "invalid per-message TTL"}
+	errNoTTL          = &apiError{400, 10166, "per-message TTL is disabled"}
+	errSubjectAlone   = &apiError{400, 10193, "missing sequence for expected last sequence per subject"}
+	errSourceHeader   = &apiError{400, 10227, "message stream source header is not allowed"}
 )
-
-// fastBatchSuffix ends the reply subject of a message that belongs to a fast batch.
-const fastBatchSuffix = ".$FI"
 
 // proposal is a message that is proposed to a stream. It aliases the message's bytes.
 type proposal struct {
@@ -53,7 +47,7 @@ func (p *proposal) conditional() bool {
 	return p.LastSequence != nil || p.SubjectSequence != nil || p.LastID != ""
 }
 
-// read fills p from a message, except for its timestamp, or returns why the stream rejects it regardless of its contents. It
+// read fills p's record from a message, except for its timestamp, or returns why the stream rejects it regardless of its headers. It
 // reuses p's header slice.
 func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
 	switch limit := int(st.config.MaxRecordBytes); {
@@ -65,20 +59,46 @@ func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
 		return errHeaderTooLarge
 	case !nats.ValidSubject(m.Subject):
 		return errBadRequest.withText("invalid subject %.200q: a stored message has no wildcard, no empty token, and only UTF-8", m.Subject)
-	case bytes.HasSuffix(m.Reply, []byte(fastBatchSuffix)):
-		return errNoFastBatches
+	}
+	subject, err := st.transformed(m.Subject)
+	if err != nil {
+		return err
 	}
 	headers, ok := nats.ParseHeader(m.Header, p.Record.Headers[:0])
 	if !ok {
 		return errBadRequest.withText("invalid headers: they are lines of name and value between NATS/1.0 and an empty line")
 	}
 	*p = proposal{}
-	p.Record = record.Record{Key: nats.KeyOf(st.prefix, m.Subject), Value: m.Payload, Headers: headers}
+	p.Record = record.Record{Key: nats.KeyOf(st.prefix, subject), Value: m.Payload, Headers: headers}
 	if p.Record.Value == nil {
 		p.Record.Value = []byte{}
 	}
 	if p.Record.Key == nil && st.topic.Config.Compact {
-		return errBadRequest.withText("subject %.200q stands for a record without a key, and topic %s is compacted", m.Subject, st.topic.Name)
+		return errBadRequest.withText("subject %.200q stands for a record without a key, and topic %s is compacted", subject, st.topic.Name)
+	}
+	return nil
+}
+
+// transformed returns the subject under which the stream stores a message.
+func (st *streamView) transformed(subject []byte) ([]byte, *apiError) {
+	if st.transform == nil {
+		return subject, nil
+	}
+	mapped, ok := st.transform.Map(string(subject), rand.IntN)
+	switch {
+	case !ok:
+		return subject, nil
+	case !nats.ValidSubject(mapped) || len(mapped) > nats.MaxLineBytes:
+		return nil, errBadRequest.withText("the stream transforms subject %.200q to %.200q, which is invalid or too long", subject, mapped)
+	}
+	return []byte(mapped), nil
+}
+
+// applyHeaders completes a proposal that was read, or returns why the stream rejects it regardless of its contents.
+func (p *proposal) applyHeaders(st *streamView) *apiError {
+	headers := p.Record.Headers
+	if len(headers) == 0 && !st.config.AllowCounter {
+		return nil
 	}
 	// Backwards, so that the first header of a repeated name wins.
 	for i := len(headers) - 1; i >= 0; i-- {
@@ -91,7 +111,7 @@ func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
 	if p.Subject != "" && p.SubjectSequence == nil {
 		return errSubjectAlone
 	}
-	return nil
+	return cmp.Or(p.checkIncrement(st), p.checkSchedule(st))
 }
 
 // applyHeader applies one JetStream header.
@@ -122,12 +142,6 @@ func (p *proposal) applyHeader(st *streamView, h record.Header) *apiError {
 		return checkRollup(st, h.Value)
 	case nats.HeaderTTL:
 		return checkTTL(st, string(h.Value))
-	case "Nats-Incr":
-		return errNoCounters
-	case "Nats-Batch-Id":
-		return errNoAtomicBatches
-	case "Nats-Schedule", "Nats-Schedule-Next", "Nats-Scheduler":
-		return errNoSchedules
 	case "Nats-Stream-Source":
 		return errSourceHeader
 	}
@@ -210,6 +224,12 @@ func receiptError(r *stream.Receipt) *apiError {
 		return errNotStored.withText("maximum messages per subject exceeded")
 	case stream.Sealed:
 		return errSealed
+	case stream.DuplicateInBatch:
+		return errDuplicateInBatch
+	case stream.NotACounter:
+		return errBrokenCounter
+	case stream.NotASchedule:
+		return errInvalidScheduler
 	}
 	return errorOf(r.Err, errNotStored)
 }

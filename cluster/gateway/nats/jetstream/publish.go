@@ -50,6 +50,7 @@ type publisher struct {
 	openBytes int
 	nowMs     int64 // when the first buffered message arrived
 	flights   []flight
+	begun     map[batchKey]*openBatch // the client's atomic and fast batches
 
 	leaderless time.Time      // start of the last unsuccessful wait for a leader
 	awaited    record.TopicID // the topic of that wait
@@ -87,6 +88,7 @@ func (p *publisher) publish(m *nats.Message) bool {
 			return false // for this user there is no such stream
 		}
 	}
+	received := *m
 	inbox := m.Reply
 	if st.client.NoAck {
 		inbox = nil
@@ -94,17 +96,46 @@ func (p *publisher) publish(m *nats.Message) bool {
 		m.Reply = nil
 	}
 	if refusal == nil {
-		refusal = p.next.read(st, m)
+		refusal = p.accept(st, &received, inbox)
 	}
-	if refusal != nil {
-		if len(inbox) > 0 {
-			p.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Payload: appendError(nil, st, refusal)}}})
-		} else {
-			p.s.unstored(LossRefused)
-		}
-		return true
+	if refusal != nil && len(inbox) > 0 {
+		p.respond(inbox, appendError(nil, st, refusal))
+	} else if refusal != nil {
+		p.s.unstored(LossRefused)
+	}
+	return true
+}
+
+// accept takes a message for a stream that the client may write, or returns why the stream rejects it.
+func (p *publisher) accept(st *streamView, m *nats.Message, inbox []byte) *apiError {
+	if err := p.next.read(st, m); err != nil {
+		return err
+	}
+	switch id, fast := p.next.header(headerBatchID), isFast(m); {
+	case fast && len(id) > 0:
+		return errBadRequest.withText("a message cannot belong to both a fast and an atomic batch")
+	case fast:
+		return p.addFast(st, m.Reply, inbox)
+	case len(id) > 0:
+		return p.stage(st, id, inbox)
+	}
+	if err := p.next.applyHeaders(st); err != nil {
+		return err
 	}
 	size := record.RecordSize(&p.next.Record) + len(inbox)
+	p.batchForNext(st, size, nil).add(&p.next, inbox, size)
+	return nil
+}
+
+// respond sends one response, if there is a reply subject. Any goroutine may call it.
+func (p *publisher) respond(inbox, payload []byte) {
+	if len(inbox) > 0 {
+		p.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Payload: payload}}})
+	}
+}
+
+// batchForNext gives the next proposal its time, and returns the batch to add it to. fast is its fast batch, or nil.
+func (p *publisher) batchForNext(st *streamView, size int, fast *fastBatch) *batch {
 	if p.openBytes+size > maxOpenBytes {
 		p.flush()
 	}
@@ -112,13 +143,12 @@ func (p *publisher) publish(m *nats.Message) bool {
 		p.nowMs = p.s.wall().UnixMilli()
 	}
 	p.next.Record.TimestampMs = p.nowMs
-	p.batchFor(st, size).add(&p.next, inbox, size)
 	p.openBytes += size
-	return true
+	return p.batchFor(st, size, fast)
 }
 
 // batchFor returns an open batch that the next proposal fits into.
-func (p *publisher) batchFor(st *streamView, size int) *batch {
+func (p *publisher) batchFor(st *streamView, size int, fast *fastBatch) *batch {
 	// The log rejects a batch as a whole, so one message without a schema id would take its neighbours with it.
 	decided := p.next.identified || st.config.Tended() || st.topic.Config.Validation != nil
 	if p.next.conditional() {
@@ -126,7 +156,8 @@ func (p *publisher) batchFor(st *streamView, size int) *batch {
 		st.conditionMs.Store(p.nowMs)
 	}
 	b := p.open[st.topic.ID]
-	if b != nil && b.st == st && (b.decided || !decided) && record.HeaderSize+b.size+size <= st.topic.Config.MaxMessageBytes {
+	alike := b != nil && b.st == st && b.fast.fastBatch == fast && (b.decided || !decided)
+	if alike && record.HeaderSize+b.size+size <= st.topic.Config.MaxMessageBytes {
 		return b
 	}
 	if b != nil {
@@ -136,6 +167,7 @@ func (p *publisher) batchFor(st *streamView, size int) *batch {
 	decided = decided || p.nowMs-st.conditionMs.Load() < conditionWindow.Milliseconds() ||
 		slices.ContainsFunc(p.flights, func(f flight) bool { return f.decided && f.st.topic.ID == st.topic.ID && !f.over() })
 	b = newBatch(p, st, decided)
+	b.fast.fastBatch = fast
 	if p.open == nil {
 		p.open = map[record.TopicID]*batch{}
 	}
@@ -157,6 +189,11 @@ func (p *publisher) flush() {
 
 // send passes a batch to the broker, once the budgets have room and ordering allows it.
 func (p *publisher) send(b *batch) {
+	fast := b.fast.fastBatch
+	if fast != nil && (!p.awaitPart(fast) || fast.ended) {
+		b.recycle() // the client has been told where its batch ended, or is gone
+		return
+	}
 	p.flights = slices.DeleteFunc(p.flights, flight.over)
 	inTurn := !b.decided || p.await(func(f flight) bool { return !f.decided && f.st.topic.ID == b.st.topic.ID })
 	if !inTurn || !p.awaitLeader(b.st) || !p.take(b.charge()) {
@@ -164,6 +201,9 @@ func (p *publisher) send(b *batch) {
 		return
 	}
 	p.flights = append(p.flights, b.flight)
+	if fast != nil {
+		fast.inFlight = b.done
+	}
 	b.start()
 }
 

@@ -53,7 +53,7 @@ func (p *heldPort) ListQueues(_ broker.Who, _ time.Time, done func([]stream.List
 
 func (p *heldPort) Topics(broker.Who) []broker.Topic {
 	c := config.Default()
-	c.Stream = &config.Stream{Subjects: []string{"s"}, DuplicateWindow: time.Minute}
+	c.Stream = &config.Stream{Subjects: []string{"s"}, DuplicateWindow: time.Minute, AllowAtomic: true, AllowBatched: true}
 	return []broker.Topic{{Name: "S", Partitions: make([]placement.Partition, 1), Config: &c}}
 }
 

@@ -102,6 +102,8 @@ type Service struct {
 
 	bytes          *budget.Bytes // of publishes that are in flight
 	requests       *budget.Bytes // counts requests, not bytes
+	staging        *budget.Pool  // for atomic batches before their commit
+	openBatches    atomic.Int64
 	stored         atomic.Pointer[measured]
 	asked, refused atomic.Uint64 // requests of the API so far
 
@@ -118,7 +120,7 @@ func New(port Port, sender router.Sender, o Options) *Service {
 		port: port, sender: sender, log: o.Logger, now: o.Now, ahead: o.Ahead, unstored: o.Unstored,
 		guarded: o.Unguarded != nil, unguarded: o.Unguarded, quotas: o.Quotas,
 		bytes: budget.New(maxBytesInFlight), requests: budget.New(maxRequests), closing: make(chan struct{}),
-		publishes: o.Requests, responses: o.Responses,
+		publishes: o.Requests, responses: o.Responses, staging: budget.NewPool(fitted(o.Requests, 2, maxStagedBytes)),
 		gets: budget.New(fitted(o.Responses, nats.MaxPayloadBytes, maxRequests)), maxPulls: fitted(o.Requests, pullBytes, maxPulls),
 	}
 	if !s.guarded {

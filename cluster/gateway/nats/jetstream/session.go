@@ -70,7 +70,10 @@ func (c *session) Flush() {
 }
 
 // Close implements router.Session.
-func (c *session) Close() { c.Flush() }
+func (c *session) Close() {
+	c.Flush()
+	c.publisher.abandonBatches()
+}
 
 // request serves an API request on its own goroutine, once the connection's earlier publishes have completed. It blocks while too
 // many requests are in flight.

@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/nats"
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
@@ -50,9 +50,10 @@ func (s *Service) createStream(r *request, name string) (any, error) {
 		if err != nil && !s.may(r.who, access.Describe, topicResource(st.topic.Name)) {
 			return nil, errNameInUse
 		}
-		if err == nil { // an empty stream need not be activated to report that
+		if err == nil {
 			s.adviseOfStream(streamCreated, st)
-			return created{s.streamInfo(r, st, &stream.Description{}), true}, nil
+			d, err := s.describeNew(r, st)
+			return created{s.streamInfo(r, st, &d), true}, err
 		}
 	}
 	if err := w.settleFor(st); err != nil {
@@ -80,7 +81,7 @@ func (s *Service) createTopic(r *request, w *wanted) error {
 	if err := s.checkReplicas(r, w); err != nil {
 		return err
 	}
-	o := origin{prefix: nats.Prefix(w.Subjects), created: s.wall().UTC(), ownTopic: true}
+	o := origin{prefix: w.prefix(), created: s.wall().UTC(), ownTopic: true}
 	topic := broker.NewTopic{Name: w.Name, Partitions: 1, Replicas: -1, Configs: w.topicSettings(o, nil)}
 	if w.Replicas > 1 { // clients send 1 by default, and that must not reduce a cluster's replication
 		topic.Replicas = int16(w.Replicas)
@@ -137,7 +138,7 @@ func (w *wanted) settleFor(st *streamView) error {
 func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo, error) {
 	o := st.origin()
 	if !st.bound() {
-		o = origin{prefix: nats.Prefix(w.Subjects), created: s.wall().UTC()}
+		o = origin{prefix: w.prefix(), created: s.wall().UTC()}
 	}
 	if err := s.checkChange(r, w, st); err != nil {
 		return nil, err
@@ -176,7 +177,7 @@ func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo,
 // checkChange rejects what the topic cannot do, and a binding that would remove records, since the client may believe that the
 // stream is new.
 func (s *Service) checkChange(r *request, w *wanted, st *streamView) error {
-	if err := s.checkReplicas(r, w); err != nil {
+	if err := cmp.Or(s.checkReplicas(r, w), w.checkFirstSequence(st)); err != nil {
 		return err
 	}
 	shorter := w.MaxAge > 0 && (st.maxAge() == 0 || w.MaxAge < st.maxAge())

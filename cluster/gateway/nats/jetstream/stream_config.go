@@ -71,6 +71,9 @@ func (w *wanted) settle() error {
 	if why := cmp.Or(w.contradiction(), w.badMarkers(), w.badSubjects()); why != "" {
 		return errInvalidConfig.withText("%s", why)
 	}
+	if err := w.settleFeatures(); err != nil {
+		return err
+	}
 	if w.SubjectDeleteMarkerTTL > 0 { // a marker is a rollup with a time to live
 		w.AllowMsgTTL, w.AllowRollup, w.DenyPurge = true, true, false
 	}
@@ -89,20 +92,6 @@ func (w *wanted) missingFeature() string {
 		return "mirror"
 	case len(w.Sources) > 0:
 		return "sources"
-	case w.SubjectTransform != nil:
-		return "subject_transform"
-	case w.RePublish != nil:
-		return "republish"
-	case w.AllowMsgCounter:
-		return "allow_msg_counter"
-	case w.AllowAtomicPublish:
-		return "allow_atomic"
-	case w.AllowBatchPublish:
-		return "allow_batched"
-	case w.AllowMsgSchedules:
-		return "allow_msg_schedules"
-	case w.FirstSeq > 1:
-		return "first_seq"
 	case w.Placement != nil && (w.Placement.Cluster != "" || len(w.Placement.Tags) > 0):
 		return "placement"
 	case w.Template != "":
@@ -223,6 +212,10 @@ func (w *wanted) forbiddenChange(old js.StreamConfig) string {
 		return not + "cancel deny purge"
 	case old.AllowMsgTTL && !w.AllowMsgTTL:
 		return "message TTL status can not be disabled"
+	case w.AllowMsgCounter != old.AllowMsgCounter:
+		return not + "change message counter setting"
+	case old.AllowMsgSchedules && !w.AllowMsgSchedules:
+		return "message schedules can not be disabled"
 	case w.PersistMode != old.PersistMode:
 		return not + "change persist mode"
 	}

@@ -29,17 +29,17 @@ type origin struct {
 func (w *wanted) binding(o origin) *config.Stream {
 	client, _ := json.Marshal(clientSettings{ // its enumerations have been read from JSON
 		Description: w.Description, Metadata: w.Metadata, Storage: w.Storage, Compression: w.Compression, PersistMode: w.PersistMode,
-		FirstSeq: w.FirstSeq, NoAck: w.NoAck, AllowDirect: w.AllowDirect, MirrorDirect: w.MirrorDirect,
+		FirstSeq: min(w.FirstSeq, 1), NoAck: w.NoAck, AllowDirect: w.AllowDirect, MirrorDirect: w.MirrorDirect,
 		ConsumerLimits: w.ConsumerLimits, OwnTopic: o.ownTopic,
 	})
-	return &config.Stream{
+	return w.withFeatures(&config.Stream{
 		Subjects: w.Subjects, Prefix: o.prefix, Created: o.created, Retention: retentions[w.Retention],
 		MaxRecords: max(w.MaxMsgs, 0), MaxBytes: max(w.MaxBytes, 0), MaxPerSubject: max(w.MaxMsgsPerSubject, 0),
 		MaxRecordBytes: max(w.MaxMsgSize, 0), MaxQueues: max(w.MaxConsumers, 0),
 		DiscardNew: w.Discard == js.DiscardNew, DiscardNewPerSubject: w.DiscardNewPerSubject, DuplicateWindow: w.Duplicates,
 		Sealed: w.Sealed, DenyDelete: w.DenyDelete, DenyPurge: w.DenyPurge, AllowRollup: w.AllowRollup, AllowTTL: w.AllowMsgTTL,
 		MarkerTTL: w.SubjectDeleteMarkerTTL, Client: client,
-	}
+	})
 }
 
 // topicSettings returns the topic settings for normalized stream settings; nil means a key's default. old is the current stream,
@@ -74,16 +74,17 @@ func (w *wanted) topicSettings(o origin, old *streamView) map[string]*string {
 }
 
 // compactable reports whether compaction would remove only records that the stream has removed anyway. That is not so if a newer
-// record of a subject can be removed while an older one stays, or if a subject maps to the null key.
+// record of a subject can be removed while an older one stays, or if a subject maps to the null key. Schedules are restored from
+// removed records too.
 func compactable(s *config.Stream) bool {
 	if s.Prefix != "" {
-		for _, subject := range s.Subjects {
+		for _, subject := range storedSubjects(s.Subjects, s.Transform) {
 			if nats.Match(subject, s.Prefix[:len(s.Prefix)-1]) {
 				return false
 			}
 		}
 	}
-	return s.Retention == config.RetainToLimits && !s.DiscardNewPerSubject &&
+	return s.Retention == config.RetainToLimits && !s.DiscardNewPerSubject && !s.AllowSchedules &&
 		(s.MaxPerSubject == 1 || s.MaxPerSubject > 1 && s.MaxPerSubject <= config.MaxKeepPerKey && s.DenyDelete && !s.AllowTTL)
 }
 
@@ -122,6 +123,7 @@ func (st *streamView) settings() js.StreamConfig {
 		FirstSeq: c.FirstSeq, NoAck: c.NoAck, AllowDirect: c.AllowDirect, MirrorDirect: c.MirrorDirect, ConsumerLimits: c.ConsumerLimits,
 		SubjectDeleteMarkerTTL: s.MarkerTTL,
 	}
+	showFeatures(&out, s)
 	if s.DiscardNew {
 		out.Discard = js.DiscardNew
 	}

@@ -1,0 +1,64 @@
+package stream
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/nats/mapping"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// mappings are the compiled subject mappings of the settings; nil for none.
+type mappings struct {
+	transform, republish *mapping.Mapping
+	random               *rand.Rand
+}
+
+func (c *Core) compileMappings() {
+	c.mappings.transform, c.mappings.republish = c.rules().Transform.Compile(), nil
+	if r := c.rules().Republish; r != nil {
+		c.mappings.republish = r.Compile()
+	}
+}
+
+// mapSubject returns the result of a mapping, if it applies and is a subject that clients can be sent.
+func (c *Core) mapSubject(m *mapping.Mapping, subject string) (string, bool) {
+	if m == nil {
+		return "", false
+	}
+	if c.mappings.random == nil {
+		c.mappings.random = rand.New(rand.NewPCG(uint64(c.wall.UnixNano()), 0))
+	}
+	mapped, ok := m.Map(subject, c.mappings.random.IntN)
+	return mapped, ok && nats.ValidSubject(mapped) && len(mapped) <= nats.MaxLineBytes
+}
+
+// republish sends a record that has just become stable to core subscribers, at most once. previous is the sequence of its subject's
+// record before it, by which subscribers notice a loss.
+func (c *Core) republish(r *record.Record, subject string, previous uint64) {
+	to, ok := c.mapSubject(c.mappings.republish, subject)
+	if !ok {
+		return
+	}
+	own := []record.Header{
+		{Key: "Nats-Stream", Value: []byte(c.settings.Name)},
+		{Key: "Nats-Subject", Value: []byte(subject)},
+		{Key: "Nats-Sequence", Value: strconv.AppendUint(nil, sequence(r.Offset), 10)},
+		{Key: "Nats-Time-Stamp", Value: time.UnixMilli(r.TimestampMs).UTC().AppendFormat(nil, time.RFC3339Nano)},
+		{Key: "Nats-Last-Sequence", Value: strconv.AppendUint(nil, previous, 10)},
+	}
+	m := nats.Message{Subject: []byte(to)}
+	if c.rules().Republish.HeadersOnly {
+		own = append(own, record.Header{Key: "Nats-Msg-Size", Value: strconv.AppendInt(nil, int64(len(r.Value)), 10)})
+	} else {
+		m.Payload = bytes.Clone(r.Value)
+	}
+	// Clients read the first value of a name, and a message that was republished before has these headers already.
+	headers := slices.DeleteFunc(slices.Clone(r.Headers), func(h record.Header) bool { return nats.HeaderValue(own, h.Key) != nil })
+	m.Header = nats.AppendHeader(nil, append(headers, own...))
+	c.out.Republished = append(c.out.Republished, m)
+}

@@ -1,0 +1,195 @@
+package stream
+
+// A schedule is a record with the header Nats-Schedule that rolls up its subject. Each message that it fires names it, and says when it
+// is due next, or that it is over. So the pending schedules are a fold over the log, like the index:
+//
+//	offset 4   jobs.a     Nats-Schedule: @every 1m                                  jobs.a is due at 12:01
+//	offset 9   work       Nats-Scheduler: jobs.a, Nats-Schedule-Next: …T12:02:00Z   jobs.a is due at 12:02
+//	offset 12  work       Nats-Scheduler: jobs.a, Nats-Schedule-Next: purge         offset 4 is removed
+//
+// Writing the message and advancing the schedule are one append, which is why it fires once. The index's cache lacks these headers, so
+// a stream with schedules always builds its index from the log. firing.go writes the messages.
+
+import (
+	"bytes"
+	"container/heap"
+	"strconv"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/nats/schedule"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	maxZones        = 1000 // that a stream caches
+	maxBadSchedules = 10   // that a Step reports
+	pruneSlack      = 1024
+)
+
+// scheduling has the pending schedules. Entries whose records are removed or replaced stay until they are due or pruned.
+type scheduling struct {
+	bySubject map[string]occurrence
+	order     occurrences
+	pruned    int // how many there were after the last pruning
+	zones     map[string]*time.Location
+
+	round   *round        // in progress
+	through record.Offset // the messages of the last round lie below it
+	again   retry
+}
+
+// occurrence is the next time that a schedule is due.
+type occurrence struct {
+	subject string
+	offset  record.Offset
+	dueMs   int64
+}
+
+func isSchedule(r *record.Record) bool {
+	return len(header(r, nats.HeaderSchedule)) > 0 && string(header(r, nats.HeaderRollup)) == "sub"
+}
+
+// shortened returns a subject as the index has it.
+func shortened(subject []byte) string { return string(nats.Shorten(bytes.Clone(subject))) }
+
+// followSchedules is the step of the fold, for a record that the index has just been given.
+func (c *Core) followSchedules(r *record.Record, subject string) {
+	if scheduler := header(r, nats.HeaderScheduler); len(scheduler) > 0 {
+		c.advanceSchedule(shortened(scheduler), r)
+	} else { // as in JetStream, any other message on its subject ends a schedule
+		delete(c.scheduling.bySubject, shortened([]byte(subject)))
+	}
+	if !isSchedule(r) {
+		return
+	}
+	e, kept := c.index.Get(r.Offset)
+	if !kept {
+		return
+	}
+	s, err := schedule.Parse(subject, r.Headers, c.zone)
+	if err == nil {
+		if due, ok := s.First(e.Time); ok {
+			c.setDue(occurrence{e.Subject, r.Offset, ceilMs(due)})
+			return
+		}
+		err = schedule.ErrPattern
+	}
+	c.reportBadSchedule(r.Offset, err)
+}
+
+func (c *Core) reportBadSchedule(offset record.Offset, err error) {
+	if len(c.out.BadSchedules) < maxBadSchedules {
+		c.out.BadSchedules = append(c.out.BadSchedules, BadSchedule{offset, err})
+	}
+}
+
+// advanceSchedule applies a record that a schedule has fired, or by which a client ends it.
+func (c *Core) advanceSchedule(subject string, r *record.Record) {
+	o, pending := c.scheduling.bySubject[subject]
+	of := header(r, nats.HeaderScheduleSequence)
+	if !pending || of != nil && string(of) != strconv.FormatUint(sequence(o.offset), 10) {
+		return // another gateway has replaced the schedule just before it fired
+	}
+	next := string(header(r, nats.HeaderScheduleNext))
+	if next == nats.SchedulePurge {
+		delete(c.scheduling.bySubject, subject)
+		c.index.Remove(o.offset)
+	} else if due, err := time.Parse(time.RFC3339Nano, next); err == nil {
+		o.dueMs = ceilMs(due)
+		c.setDue(o)
+	}
+}
+
+func ceilMs(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
+
+func (c *Core) setDue(o occurrence) {
+	s := &c.scheduling
+	if s.bySubject == nil {
+		s.bySubject = map[string]occurrence{}
+	}
+	s.bySubject[o.subject] = o
+	heap.Push(&s.order, o)
+	c.pruneSchedules()
+}
+
+// pruneSchedules drops the obsolete entries when they may be half of all.
+func (c *Core) pruneSchedules() {
+	s := &c.scheduling
+	if len(s.order) <= 2*min(s.pruned, int(c.index.Records()))+pruneSlack {
+		return
+	}
+	kept, order := map[string]occurrence{}, occurrences(nil)
+	for subject, o := range s.bySubject { // the order of the heap is total, so that of the map has no effect
+		if c.index.Has(o.offset) {
+			kept[subject], order = o, append(order, o)
+		}
+	}
+	heap.Init(&order)
+	s.bySubject, s.order, s.pruned = kept, order, len(order)
+}
+
+// isPending reports whether an occurrence has still to fire.
+func (c *Core) isPending(o occurrence) bool {
+	return c.scheduling.bySubject[o.subject] == o && c.index.Has(o.offset) && !c.index.HasLapsed(o.offset)
+}
+
+// checkScheduler rejects a publish that would end a schedule on a subject whose newest record is none.
+func (c *Core) checkScheduler(d *draft, batch *additions, r *proposed) Receipt {
+	if in, ok := newest(d, batch, string(r.scheduler)); ok {
+		if !in.schedule {
+			return Receipt{Verdict: NotASchedule}
+		}
+		return Receipt{}
+	}
+	records, last := c.index.Subject(string(r.scheduler))
+	if o, pending := c.scheduling.bySubject[shortened(r.scheduler)]; records > 0 && (!pending || o.offset != last) {
+		return Receipt{Verdict: NotASchedule}
+	}
+	return Receipt{}
+}
+
+// zone is Config.Zone with a cache.
+func (c *Core) zone(name string) (*time.Location, error) {
+	s := &c.scheduling
+	if zone, ok := s.zones[name]; ok {
+		return zone, nil
+	}
+	if c.loadZone == nil {
+		return nil, schedule.ErrZone
+	}
+	zone, err := c.loadZone(name)
+	if err == nil {
+		if s.zones == nil || len(s.zones) >= maxZones {
+			s.zones = map[string]*time.Location{}
+		}
+		s.zones[name] = zone
+	}
+	return zone, err
+}
+
+// occurrences is a heap, by time and then by offset.
+type occurrences []occurrence
+
+// Len implements heap.Interface.
+func (h *occurrences) Len() int { return len(*h) }
+
+// Less implements heap.Interface.
+func (h *occurrences) Less(i, j int) bool {
+	a, b := &(*h)[i], &(*h)[j]
+	return a.dueMs < b.dueMs || a.dueMs == b.dueMs && a.offset < b.offset
+}
+
+// Swap implements heap.Interface.
+func (h *occurrences) Swap(i, j int) { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+
+// Push implements heap.Interface.
+func (h *occurrences) Push(x any) { *h = append(*h, x.(occurrence)) }
+
+// Pop implements heap.Interface.
+func (h *occurrences) Pop() any {
+	last := len(*h) - 1
+	o := (*h)[last]
+	(*h)[last], *h = occurrence{}, (*h)[:last]
+	return o
+}
