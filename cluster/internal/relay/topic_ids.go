@@ -28,6 +28,12 @@ func (q ofStream[Q]) on(to route) brokerRequest {
 	return q
 }
 
+// The promoted method would return the embedded request, whose encoding has no coupling.
+func (q publishCoupled) on(to route) brokerRequest {
+	q.at.TopicID = to.idOf(q.at.Topic, q.at.TopicID)
+	return q
+}
+
 // topicIDs are those of a request whose items have only names. Release 0.3.0 ignores them.
 type topicIDs []record.TopicID
 

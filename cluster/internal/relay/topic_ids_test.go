@@ -38,3 +38,10 @@ func TestLaggingLeaderServesNoEarlierTopic(t *testing.T) {
 		})
 	}
 }
+
+// Goal: an atomic batch is still one after it has got its topic's id. Method: the type of the message, which chooses its encoding.
+func TestRoutedBatchStaysCoupled(t *testing.T) {
+	if q, ok := (publishCoupled{}).on(route{}).(publishCoupled); !ok {
+		t.Errorf("it is no %T any more", q)
+	}
+}
