@@ -37,6 +37,9 @@ func (b *Broker) admit(t *placement.Topic, frame []byte) error {
 		if err := b.admitRecords(t, batch); err != nil {
 			return err
 		}
+		if err := b.admitSchedules(t, batch); err != nil {
+			return err
+		}
 		rest = tail
 	}
 	return nil

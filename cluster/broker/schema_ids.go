@@ -59,7 +59,7 @@ func (in *inspector) schemaIDs(t *placement.Topic, batches []byte, c *validation
 			bad   []BadRecord
 			hint  string
 		)
-		err = in.eachRecord(batch, func(index int32, r *record.Record) {
+		err = in.eachRecord(batch, (*record.Reader).OpenBare, func(index int32, r *record.Record) {
 			v := c.Record(r)
 			if v == nil {
 				return
@@ -87,11 +87,13 @@ func (in *inspector) schemaIDs(t *placement.Topic, batches []byte, c *validation
 	return nil
 }
 
-// eachRecord decodes the records of a batch without their headers, within the same bounds on memory as contents.
-func (in *inspector) eachRecord(batch record.Batch, visit func(index int32, r *record.Record)) error {
+// eachRecord decodes the records of a batch, within the same bounds on memory as contents. open decides whether they have headers.
+func (in *inspector) eachRecord(
+	batch record.Batch, open func(*record.Reader, record.Batch, int) error, visit func(index int32, r *record.Record),
+) error {
 	walk := func(limit int) error {
 		var r record.Reader
-		if err := r.OpenBare(batch, limit); err != nil {
+		if err := open(&r, batch, limit); err != nil {
 			return err
 		}
 		var rec record.Record

@@ -87,8 +87,8 @@ type Drop struct {
 	Offsets []record.Offset
 }
 
-// BadSchedule is a record with the headers of a schedule that will not fire. Another gateway has written it, or this node lacks its
-// time zone.
+// BadSchedule is a record with the headers of a schedule that will not fire. It was stored before the stream had schedules or past
+// the broker's checks, or this node lacks its time zone.
 type BadSchedule struct {
 	Offset record.Offset
 	Err    error

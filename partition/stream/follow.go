@@ -70,7 +70,7 @@ func (c *Core) beginIndex() {
 		c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
 	}
 	c.index, c.goal = x, c.view.LastStable
-	c.scheduling.bySubject, c.scheduling.order = nil, nil
+	c.scheduling.bySubject, c.scheduling.order, c.scheduling.changes, c.scheduling.bad = nil, nil, nil, nil
 }
 
 // reindex rebuilds the index, for settings that it cannot apply in place. The queues pause meanwhile.
@@ -157,6 +157,7 @@ func (c *Core) open() {
 	c.index.Observe(observer{c})
 	c.applyLimits() // so that the queues count what has expired while no incarnation ran
 	c.serving = true
+	c.dropDueRows()
 	c.beginRetention()
 }
 

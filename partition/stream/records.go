@@ -143,7 +143,12 @@ func (c *Core) checkRemove(req ReqID, r CheckRemove) error {
 	if _, ok := c.index.Get(r.Offset); !ok {
 		return c.noRecord()
 	}
-	c.reply(req, Done{})
+	if c.rules().AllowSchedules {
+		c.saveScheduleChange(r.Offset)
+		c.replySaved(req, Done{})
+	} else {
+		c.reply(req, Done{})
+	}
 	return nil
 }
 

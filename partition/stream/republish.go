@@ -25,7 +25,7 @@ func (c *Core) compileMappings() {
 	}
 }
 
-// mapSubject returns the result of a mapping, if it applies and is a subject that clients can be sent.
+// mapSubject returns the result of a mapping, if it applies and is a subject that clients can be sent and may publish to.
 func (c *Core) mapSubject(m *mapping.Mapping, subject string) (string, bool) {
 	if m == nil {
 		return "", false
@@ -34,7 +34,7 @@ func (c *Core) mapSubject(m *mapping.Mapping, subject string) (string, bool) {
 		c.mappings.random = rand.New(rand.NewPCG(uint64(c.wall.UnixNano()), 0))
 	}
 	mapped, ok := m.Map(subject, c.mappings.random.IntN)
-	return mapped, ok && nats.ValidSubject(mapped) && len(mapped) <= nats.MaxLineBytes
+	return mapped, ok && nats.ValidSubject(mapped) && len(mapped) <= nats.MaxLineBytes && !nats.IsAdvisory([]byte(mapped))
 }
 
 // republish sends a record that has just become stable to core subscribers, at most once. previous is the sequence of its subject's

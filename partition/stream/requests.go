@@ -137,7 +137,7 @@ type Remove struct {
 	Erase  bool // also erase it from the log. The broker does that before the core gets the request.
 }
 
-// CheckRemove fails as Remove would, or responds with Done. It changes nothing.
+// CheckRemove fails as Remove would, or responds with Done once the stream can be rebuilt without the record.
 type CheckRemove struct{ Offset record.Offset }
 
 // Removed is the response to Purge and Remove.

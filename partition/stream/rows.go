@@ -15,6 +15,7 @@ import (
 
 // The first bytes of the keys of rows.
 const (
+	keyDue   = 'd' // then the offset of a schedule, in 8 bytes; the value is dueVersion and a varint of milliseconds
 	keyIndex = 'i' // then the index's own key
 	keyName  = 'n' // then the name of a durable queue; the value is nameVersion and Config.Client, for lists
 	keyQueue = 'q' // then a name, a zero byte, and the queue's own key
@@ -33,6 +34,7 @@ const (
 type saver struct {
 	index  map[string][]byte           // all rows of the index
 	loaded map[string][]state.StateRow // those of each queue, until it is restored
+	due    map[record.Offset]int64     // the rows of schedules
 
 	rows    map[string][]byte // that are gathered, or of a save that failed; nil deletes
 	queues  []*slot           // that have changes
@@ -56,17 +58,21 @@ type saving struct {
 // sort splits the loaded rows by their owner. Error: fault.UnsupportedVersion.
 func (s *saver) sort(rows []state.StateRow) error {
 	s.index, s.loaded, s.rows = map[string][]byte{}, map[string][]state.StateRow{}, map[string][]byte{}
+	s.due = map[record.Offset]int64{}
 	for _, row := range rows {
 		name, key, named := bytes.Cut(row.Key, []byte{0})
 		switch {
 		case bytes.HasPrefix(row.Key, []byte{keyName}):
 		case bytes.HasPrefix(row.Key, []byte{keyIndex}):
 			s.index[string(row.Key[1:])] = row.Value
+		case bytes.HasPrefix(row.Key, []byte{keyDue}):
+			if err := s.loadDue(row); err != nil {
+				return err
+			}
 		case named && len(name) > 1 && name[0] == keyQueue:
 			s.loaded[string(name[1:])] = append(s.loaded[string(name[1:])], state.StateRow{Key: key, Value: row.Value})
 		default:
-			return fault.New(fault.UnsupportedVersion, "this build does not know the row %.40q", row.Key).
-				WithHint("run the newer build that wrote it")
+			return unknownRow(row)
 		}
 	}
 	return nil

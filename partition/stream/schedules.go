@@ -8,11 +8,13 @@ package stream
 //	offset 12  work       Nats-Scheduler: jobs.a, Nats-Schedule-Next: purge         offset 4 is removed
 //
 // Writing the message and advancing the schedule are one append, which is why it fires once. The index's cache lacks these headers, so
-// a stream with schedules always builds its index from the log. firing.go writes the messages.
+// a stream with schedules always builds its index from the log. firing.go writes the messages, and schedule_rows.go
+// covers for erased ones.
 
 import (
 	"bytes"
 	"container/heap"
+	"maps"
 	"strconv"
 	"time"
 
@@ -22,15 +24,16 @@ import (
 )
 
 const (
-	maxZones        = 1000 // that a stream caches
-	maxBadSchedules = 10   // that a Step reports
-	pruneSlack      = 1024
+	maxZones   = 1000 // that a stream caches
+	pruneSlack = 1024
 )
 
 // scheduling has the pending schedules. Entries whose records are removed or replaced stay until they are due or pruned.
 type scheduling struct {
 	bySubject map[string]occurrence
 	order     occurrences
+	changes   map[record.Offset]scheduleChange // by the offset of the schedule
+	bad       map[record.Offset]error
 	pruned    int // how many there were after the last pruning
 	zones     map[string]*time.Location
 
@@ -57,17 +60,17 @@ func shortened(subject []byte) string { return string(nats.Shorten(bytes.Clone(s
 func (c *Core) followSchedules(r *record.Record, subject string) {
 	if scheduler := header(r, nats.HeaderScheduler); len(scheduler) > 0 {
 		c.advanceSchedule(shortened(scheduler), r)
-	} else { // as in JetStream, any other message on its subject ends a schedule
-		delete(c.scheduling.bySubject, shortened([]byte(subject)))
+	} else if o, pending := c.scheduling.bySubject[shortened([]byte(subject))]; pending {
+		c.changeDue(o, r, neverDue) // as in JetStream, any other message on its subject ends a schedule
 	}
-	if !isSchedule(r) {
+	if len(header(r, nats.HeaderSchedule)) == 0 {
 		return
 	}
 	e, kept := c.index.Get(r.Offset)
 	if !kept {
 		return
 	}
-	s, err := schedule.Parse(subject, r.Headers, c.zone)
+	s, err := schedule.ParseStored(subject, r.Headers, c.zone)
 	if err == nil {
 		if due, ok := s.First(e.Time); ok {
 			c.setDue(occurrence{e.Subject, r.Offset, ceilMs(due)})
@@ -76,12 +79,6 @@ func (c *Core) followSchedules(r *record.Record, subject string) {
 		err = schedule.ErrPattern
 	}
 	c.reportBadSchedule(r.Offset, err)
-}
-
-func (c *Core) reportBadSchedule(offset record.Offset, err error) {
-	if len(c.out.BadSchedules) < maxBadSchedules {
-		c.out.BadSchedules = append(c.out.BadSchedules, BadSchedule{offset, err})
-	}
 }
 
 // advanceSchedule applies a record that a schedule has fired, or by which a client ends it.
@@ -96,27 +93,44 @@ func (c *Core) advanceSchedule(subject string, r *record.Record) {
 		delete(c.scheduling.bySubject, subject)
 		c.index.Remove(o.offset)
 	} else if due, err := time.Parse(time.RFC3339Nano, next); err == nil {
-		o.dueMs = ceilMs(due)
-		c.setDue(o)
+		c.changeDue(o, r, ceilMs(due))
+	}
+}
+
+func (c *Core) changeDue(o occurrence, by *record.Record, dueMs int64) {
+	o.dueMs = dueMs
+	if o = c.setDue(o); c.index.Has(o.offset) {
+		c.scheduling.noteChange(o.offset, scheduleChange{by.Offset, o.dueMs})
 	}
 }
 
 func ceilMs(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
 
-func (c *Core) setDue(o occurrence) {
+// setDue returns the occurrence that it has set, which is later if an erased record has advanced the schedule.
+func (c *Core) setDue(o occurrence) occurrence {
 	s := &c.scheduling
+	if saved, ok := c.saver.due[o.offset]; ok {
+		o.dueMs = max(o.dueMs, saved)
+	}
+	if o.dueMs == neverDue {
+		delete(s.bySubject, o.subject)
+		return o
+	}
 	if s.bySubject == nil {
 		s.bySubject = map[string]occurrence{}
 	}
 	s.bySubject[o.subject] = o
 	heap.Push(&s.order, o)
 	c.pruneSchedules()
+	return o
 }
+
+func (s *scheduling) entries() int { return max(len(s.order), len(s.bySubject), len(s.changes)) }
 
 // pruneSchedules drops the obsolete entries when they may be half of all.
 func (c *Core) pruneSchedules() {
 	s := &c.scheduling
-	if len(s.order) <= 2*min(s.pruned, int(c.index.Records()))+pruneSlack {
+	if s.entries() <= 2*min(s.pruned, int(c.index.Records()))+pruneSlack {
 		return
 	}
 	kept, order := map[string]occurrence{}, occurrences(nil)
@@ -126,7 +140,9 @@ func (c *Core) pruneSchedules() {
 		}
 	}
 	heap.Init(&order)
-	s.bySubject, s.order, s.pruned = kept, order, len(order)
+	maps.DeleteFunc(s.changes, func(schedule record.Offset, _ scheduleChange) bool { return !c.index.Has(schedule) })
+	s.bySubject, s.order = kept, order
+	s.pruned = s.entries()
 }
 
 // isPending reports whether an occurrence has still to fire.

@@ -127,6 +127,9 @@ func (c *Core) handle(w *waiter) error {
 	case CheckMissed:
 		c.checkMissed(w.Req)
 		return nil
+	case CheckSchedules:
+		c.checkSchedules(w.Req)
+		return nil
 	case Describe:
 		return c.describe(w.Req, r)
 	case Find:

@@ -57,12 +57,23 @@ func Parse(subject string, headers []record.Header, zones func(name string) (*ti
 		return nil, ErrTTL
 	case s.Rollup && value(nats.HeaderScheduleRollup) != "sub":
 		return nil, ErrRollup
-	case !nats.ValidSubject(s.Target) || len(s.Target) > nats.MaxLineBytes || s.Target == subject:
+	case !nats.ValidSubject(s.Target) || len(s.Target) > nats.MaxLineBytes || s.Target == subject || nats.IsAdvisory([]byte(s.Target)):
 		return nil, ErrTarget
 	case s.Source != "" && (!nats.ValidSubject(s.Source) || s.Source == subject || s.Source == s.Target):
 		return nil, ErrSource
 	}
 	return s, nil
+}
+
+// ErrNoRollup is an error of ParseStored.
+var ErrNoRollup = errors.New("the schedule lacks the header " + nats.HeaderRollup + ": sub")
+
+// ParseStored is Parse for a record, which must also replace the earlier schedule of its subject.
+func ParseStored(subject string, headers []record.Header, zones func(name string) (*time.Location, error)) (*Schedule, error) {
+	if string(nats.HeaderValue(headers, nats.HeaderRollup)) != "sub" {
+		return nil, ErrNoRollup
+	}
+	return Parse(subject, headers, zones)
 }
 
 func (s *Schedule) parsePattern(pattern string, zone *time.Location) bool {

@@ -90,6 +90,8 @@ func (st *streamView) transformed(subject []byte) ([]byte, *apiError) {
 		return subject, nil
 	case !nats.ValidSubject(mapped) || len(mapped) > nats.MaxLineBytes:
 		return nil, errBadRequest.withText("the stream transforms subject %.200q to %.200q, which is invalid or too long", subject, mapped)
+	case nats.IsAdvisory([]byte(mapped)) && !nats.IsAdvisory(subject):
+		return nil, errBadRequest.withText("the stream transforms subject %.200q to %.200q, which is reserved for advisories", subject, mapped)
 	}
 	return []byte(mapped), nil
 }
