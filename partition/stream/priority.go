@@ -13,12 +13,14 @@ package stream
 // All this state ends with the incarnation, as in nats-server: after a change of leader the workers compete for a new pin.
 
 import (
+	"encoding/json"
 	"math"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // absentFor is how long worse ranks wait for a gateway that has no Take here. They also wait that long after the first claims of an
@@ -241,5 +243,32 @@ func (c *Core) releaseUnsentPin(s *slot, settlements []queue.Settlement) {
 	}
 	if slices.ContainsFunc(settlements, first) {
 		c.unpin(s, p.pinGroup, unpinnedByTimeout)
+	}
+}
+
+// pinsClients reports whether queue.Config.Client is that of a JetStream consumer that delivers to one pinned client at a time. Only a
+// Take with Claims can hold the pin, so no other gets records.
+func pinsClients(cfg queue.Config) bool {
+	var settings struct {
+		Policy string `json:"priority_policy"`
+	}
+	return json.Unmarshal(cfg.Client, &settings) == nil && settings.Policy == "pinned_client"
+}
+
+// PinnedQueueError is the error for a worker that cannot take part in the pinning of a queue. A Take without Claims gets
+// queue.HeldPriority instead, since it may be of a NATS gateway that has yet to learn of the policy.
+func PinnedQueueError(name string) error {
+	return fault.New(fault.InvalidConfig, "queue %q is a NATS consumer that delivers only to its pinned client", name).
+		WithHint("use a queue of another name, or remove the consumer's priority_policy")
+}
+
+// dismissUnclaimed ends the waits that cannot get a pin.
+func (c *Core) dismissUnclaimed(s *slot) {
+	for _, k := range slices.Clone(s.takers) {
+		if k.reserves {
+			c.dismiss(k, PinnedQueueError(s.name))
+		} else if k.Claims == nil {
+			c.answer(k, Taken{Hold: queue.HeldPriority})
+		}
 	}
 }

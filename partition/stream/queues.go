@@ -134,6 +134,7 @@ func (c *Core) updateQueue(s *slot, cfg queue.Config) {
 	c.unroute(s)
 	c.weight += weightOf(s.name, cfg) - weightOf(s.name, s.q.Config())
 	s.q.Update(c.wall, cfg, c.source(cfg))
+	s.pins = pinsClients(cfg)
 	c.route(s)
 }
 

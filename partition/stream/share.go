@@ -147,6 +147,9 @@ func (c *Core) acquire(req ReqID, a Acquire) error {
 	if err != nil {
 		return err
 	}
+	if s.pins {
+		return PinnedQueueError(s.name)
+	}
 	if a.Reserved.Reservation == s.reservation {
 		s.reservedUntil = time.Time{}
 	}

@@ -29,6 +29,7 @@ type slot struct {
 	visited visitID // the latest
 	shareState
 	priorities *priorities // nil before the first Take with Claims
+	pins       bool        // see pinsClients
 
 	used   time.Time // by a worker: Config.Idle counts from here
 	looked time.Time // by any request
@@ -52,7 +53,7 @@ type deadLetterWrite struct {
 }
 
 func (c *Core) enter(name string, q *queue.Queue) *slot {
-	s := &slot{name: name, q: q, used: c.now, looked: c.now}
+	s := &slot{name: name, q: q, used: c.now, looked: c.now, pins: pinsClients(q.Config())}
 	s.timer.fire = func() { c.fire(s) }
 	q.SetRetaining(c.retaining() && !q.Unindexed())
 	i, _ := slices.BinarySearch(c.names, name)

@@ -58,6 +58,9 @@ func (c *Core) await(w *waiter, k *taker, maxWaiting int) {
 
 // serveTakers delivers the available records, in turn. Each gets a share, so that one worker does not take all while others idle.
 func (c *Core) serveTakers(s *slot) {
+	if s.pins {
+		c.dismissUnclaimed(s)
+	}
 	for {
 		if s.priorities != nil {
 			c.serveClaims(s)

@@ -196,6 +196,9 @@ func (k *pendingTake) note(ctx context.Context, r reply) error {
 		k.turn = -1
 	}
 	err := r.err
+	if r.taken.Hold == queue.HeldPriority {
+		return stream.PinnedQueueError(k.name)
+	}
 	if fault.CodeOf(err) == fault.UnknownQueue {
 		if r.partition == 0 || s.spread {
 			return k.unknown()
