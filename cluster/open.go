@@ -188,7 +188,7 @@ func (m *Member) openStreams() {
 		System: m.system, Table: m.table.Load, Replicas: m.directory.LocalReplicas, Broker: m.broker, Cluster: m.cluster,
 		States: m.storage.States, Step: m.steppers.Submit, DiskJob: m.jobs.Submit, CatchUp: m.metadata.CatchUp, Closing: m.closing,
 		CreateTopics: m.config.makesTopics(), Count: m.metrics.Streams().Count, Logger: m.config.Logger, Now: m.config.Now,
-		MaxSubjects: m.memory.Plan.Subjects(), Shortage: m.memory.Shortage, Ahead: m.clocks.Ahead,
+		MaxSubjects: m.memory.Plan.Subjects(), Shortage: m.memory.Shortage, Ahead: m.clocks.Ahead, Owners: m.protection,
 		KnowsClock: func() bool { return !m.config.linked() || m.clocks.Known() }, Republish: m.listeners.Republisher(m.router),
 	})
 	services := directory.Services{Repairs: m.repairs, Streams: m.streams, Publish: m.metadata.Publish, Enlisting: m.transactions.Enlisting}

@@ -244,6 +244,6 @@ func (m *Member) startSampler() {
 		ReplicaKinds: []string{
 			replica.KindName, directory.ReadOnlyKind, streamactor.KindName, streams.WakerKind, groupactor.WakerKind, txnactor.WakerKind,
 		},
-		HideErrors: m.config.requiresAuthentication(), KeepHistory: m.listeners.HTTP != nil, Now: m.config.Now, Missed: m.streams.Missed,
+		HideErrors: m.config.requiresAuthentication(), KeepHistory: m.listeners.HTTP != nil, Now: m.config.Now, Streams: m.streams,
 	})
 }

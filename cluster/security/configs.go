@@ -1,8 +1,6 @@
 package security
 
 import (
-	"reflect"
-	"slices"
 	"strings"
 	"time"
 
@@ -10,7 +8,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/nats"
 )
 
 // configured returns the ACL resource for a configuration. Anything but a topic or a group belongs to the cluster.
@@ -67,7 +64,7 @@ func (g *Guard) AlterConfigs(
 			r.Err = a.redact(c.Name, r.Err)
 			return r
 		},
-	}.run(c, done)
+	}.run(a.ownedChanges(c), done)
 }
 
 func (a authorization) needAlter(c broker.AlterConfig) error {
@@ -78,10 +75,6 @@ func (a authorization) needAlter(c broker.AlterConfig) error {
 	if r.Kind == access.Group {
 		return a.needDeadLetterSettings(c)
 	}
-	bound := &config.Stream{}
-	if t := a.table.Topics[c.Name]; t != nil && t.Config.Stream != nil {
-		bound = t.Config.Stream
-	}
 	for _, op := range c.Ops {
 		switch {
 		case c.Name == audit.Topic && op.Key != config.KeyRetentionMs && op.Key != config.KeyRetentionBytes:
@@ -89,7 +82,7 @@ func (a authorization) needAlter(c broker.AlterConfig) error {
 			return a.forbid(access.AlterConfigs, r, "of topic "+audit.Topic+" only the retention can be altered",
 				"set "+config.KeyRetentionMs+" or "+config.KeyRetentionBytes)
 		case op.Key == config.KeyStream && op.Verb != config.Delete:
-			if err := a.needStream(c.Name, op.Value, bound); err != nil {
+			if err := a.needStream(c.Name, op.Value, a.boundTo(c.Name)); err != nil {
 				return err
 			}
 		}
@@ -122,47 +115,6 @@ func (a authorization) needDeadLetterSettings(c broker.AlterConfig) error {
 		return a.need(access.AlterConfigs, theCluster)
 	}
 	return nil
-}
-
-// needStream requires Read on the subjects in a value of config.KeyStream that are not bound already, because a stream captures
-// all that others publish to them. A value that cannot be parsed here is rejected, because a controller of a later build might
-// parse it.
-func (a authorization) needStream(topic string, value *string, bound *config.Stream) error {
-	if value == nil || a.super() {
-		return nil
-	}
-	t, err := config.Parse(map[string]*string{config.KeyStream: value})
-	if err != nil || t.Stream == nil {
-		return err
-	}
-	for _, subject := range t.Stream.Subjects {
-		if slices.Contains(bound.Subjects, subject) {
-			continue
-		}
-		if err := a.need(access.Read, access.Resource{Kind: access.Subject, Name: subject}); err != nil {
-			return err
-		}
-		if nats.CapturesAdvisories(subject) { // the stream's readers will see them, whatever their ACLs on the streams concerned
-			if err := a.need(access.Alter, theCluster); err != nil {
-				return err
-			}
-		}
-	}
-	return a.needRepublish(topic, t.Stream, bound)
-}
-
-// needRepublish requires what a user would need to forward the records: Read on the topic, and Write on the destination. That applies
-// again when the subjects or their transform change, because those decide what is republished and where.
-func (a authorization) needRepublish(topic string, s, was *config.Stream) error {
-	unchanged := reflect.DeepEqual(s.Republish, was.Republish) && reflect.DeepEqual(s.Transform, was.Transform) &&
-		slices.Equal(s.Subjects, was.Subjects)
-	if s.Republish == nil || unchanged {
-		return nil
-	}
-	if err := a.need(access.Read, topicNamed(topic)); err != nil {
-		return err
-	}
-	return a.need(access.Write, access.Resource{Kind: access.Subject, Name: s.RepublishesTo()})
 }
 
 var verbSigns = map[config.Verb]string{config.Set: "=", config.Append: "+=", config.Subtract: "-="}

@@ -74,7 +74,7 @@ func (g *Guard) CreateTopics(who broker.Who, t []broker.NewTopic, validateOnly b
 			c.Err = a.redact(t.Name, c.Err)
 			return c
 		},
-	}.run(t, done)
+	}.run(a.ownedTopics(t), done)
 }
 
 func (a authorization) needCreate(name string) error {

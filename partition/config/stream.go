@@ -66,6 +66,7 @@ type Stream struct {
 	FirstSequence  uint64     `json:"first_sequence,omitempty"`  // where an empty log begins, as an offset + 1
 	Transform      *Mapping   `json:"transform,omitempty"`       // of the subjects of publishes
 	Republish      *Republish `json:"republish,omitempty"`
+	AdvisoryOwner  *Owner     `json:"advisory_owner,omitempty"` // of the AdvisorySubjects
 
 	Client json.RawMessage `json:"client,omitempty"` // client settings that the engine stores but does not use
 }

@@ -31,7 +31,8 @@ func (m *Mapping) Compile() *mapping.Mapping {
 // Republish sends each stored record whose subject matches to the core subscribers of the mapped subject.
 type Republish struct {
 	Mapping
-	HeadersOnly bool `json:"headers_only,omitempty"`
+	HeadersOnly bool  `json:"headers_only,omitempty"`
+	Owner       Owner `json:"owner,omitzero"`
 }
 
 // RepublishesTo returns a filter for the subjects to which the stream republishes; empty for none, and for nil.
@@ -47,7 +48,7 @@ func (s *Stream) RepublishesTo() string {
 // NeedsPublishing reports whether the stream has a setting that a node of 0.3.0 would ignore. Nil has none.
 func (s *Stream) NeedsPublishing() bool {
 	return s != nil && (s.AllowAtomic || s.AllowBatched || s.AllowCounter || s.AllowSchedules || s.FirstSequence > 0 ||
-		s.Transform != nil || s.Republish != nil)
+		s.Transform != nil || s.Republish != nil || s.AdvisoryOwner != nil)
 }
 
 func (s *Stream) checkPublishing() error {

@@ -11,7 +11,7 @@ import (
 var publishingScenarios = map[string]func(*script){
 	"atomic": atomicBatches, "conditions": atomicConditions, "large": largeBatches, "fast": fastBatches, "gaps": fastGaps,
 	"counter": counters, "first": firstSequence, "transform": transforms, "republish": republishing, "once": schedulesOnce,
-	"repeat": schedulesRepeated, "invalid": invalidSchedules, "settings": invalidSettings,
+	"repeat": schedulesRepeated, "invalid": invalidSchedules, "settings": invalidSettings, "deleted": deletedTotals,
 }
 
 const commit = "Nats-Batch-Commit: 1"
@@ -122,6 +122,18 @@ func counters(s *script) {
 	s.request("$JS.API.STREAM.PURGE.§", `{"filter":"§.c"}`)
 	s.ask("§.c", "", "Nats-Incr: 1")
 	s.configure("UPDATE", `"allow_msg_counter":false`)
+	s.contents()
+}
+
+// deletedTotals shows that a counter goes on from the newest message that it still has.
+func deletedTotals(s *script) {
+	s.configure("CREATE", `"allow_msg_counter":true`)
+	s.ask("§.a", "", "Nats-Incr: 1")
+	s.ask("§.a", "", "Nats-Incr: 10")
+	s.request("$JS.API.STREAM.MSG.DELETE.§", `{"seq":2,"no_erase":true}`)
+	s.ask("§.a", "", "Nats-Incr: 100")
+	s.request("$JS.API.STREAM.MSG.DELETE.§", `{"seq":3}`)
+	s.ask("§.a", "", "Nats-Incr: 1000")
 	s.contents()
 }
 

@@ -4,6 +4,7 @@ package security
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -101,4 +102,110 @@ func TestNATSSchedulesAndBatches(t *testing.T) {
 	w.allow(t, "ann", access.Topic, "jobs", access.Read)
 	_, err = ann.js.Publish(within(t), "jobs.b", nil, schedule...)
 	check(t, errors.Join(err, produce(source)))
+}
+
+func (w *world) health(t *testing.T) string {
+	t.Helper()
+	state, err := w.Client().ClusterState(within(t))
+	check(t, err)
+	return fmt.Sprint(state.Checks)
+}
+
+// Goal: republishing stops while its owner lacks a permission, health says so, and both remedies work. Method: a message after each
+// change; the subscriber's next one shows that the earlier ones were dropped.
+func TestNATSRepublishingFollowsItsOwner(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	admin, ann := w.natsAdmin(t), w.natsAs(t, "ann")
+	s, heard := admin.makeStream("secret"), admin.listen("out.*")
+	plain := js.StreamConfig{Name: "secret", Subjects: []string{"secret.>"}}
+	republished := plain
+	republished.RePublish = &js.RePublish{Source: "secret.*", Destination: "out.$1"}
+	update := func(u *natsUser, c js.StreamConfig) {
+		t.Helper()
+		_, err := u.js.UpdateStream(within(t), c)
+		check(t, err)
+	}
+	publish := func(text string, works bool) {
+		t.Helper()
+		_, err := admin.js.Publish(within(t), "secret.a", []byte(text))
+		check(t, err)
+		_, err = s.Info(within(t)) // the stream has passed the message
+		if check(t, err); works && string(admin.next(heard).Data) != text {
+			t.Fatalf("%s: an earlier message was republished", text)
+		}
+		if health := w.health(t); strings.Contains(health, "stream secret does not republish") == works {
+			t.Errorf("%s: health says %s", text, health)
+		}
+	}
+	grant := func() {
+		w.allow(t, "ann", access.Topic, "secret", access.AlterConfigs, access.Read)
+		w.allow(t, "ann", access.Subject, "out.*", access.Write)
+	}
+	grant()
+	update(ann, republished)
+	for _, kind := range []access.Kind{access.Topic, access.Subject} {
+		w.forget(t, "ann", kind)
+		publish("without an ACL for the "+kind.String(), false)
+		grant()
+		publish("with it again", true)
+	}
+	w.forget(t, "ann", access.Topic)
+	republished.Description = "an update of something else"
+	update(admin, republished)
+	publish("after that update", false)
+	update(admin, plain)
+	update(admin, republished)
+	publish("of the admin", true)
+}
+
+// Goal: a stream captures advisories only for a user who may, also if 0.3.0 has stored it, and no request names another owner. Method:
+// the program stores the settings as that release would; the first advisory in the stream must be from after the remedy.
+func TestNATSAdvisoriesNeedAnOwner(t *testing.T) {
+	t.Parallel()
+	const subject, problem = "$JS.EVENT.ADVISORY.STREAM.CREATED.*", "stream old stores no advisories"
+	w := newWorld(t)
+	admin, eve := w.natsAdmin(t), w.natsAs(t, "eve")
+	_, err := w.Client().CreateTopic(within(t), client.NewTopic{
+		Name: "old", Partitions: 1, Configs: map[string]string{"stream.config": `{"subjects":["` + subject + `"]}`},
+	})
+	check(t, err)
+	w.allow(t, "eve", access.Topic, "old", access.AlterConfigs, access.Read)
+	w.allow(t, "eve", access.Subject, ">", access.Read)
+	check(t, w.goClient(t, remote.WithTLS(w.certificateOf(t, "eve"))).AlterConfigs(within(t), client.ConfigChange{
+		Topic: "old", Set: map[string]string{"stream.config": `{"subjects":["` + subject + `"],"advisory_owner":{}}`},
+	}))
+	heard := admin.listen(subject)
+	create := func(name string, captured bool) {
+		t.Helper()
+		admin.makeStream(name)
+		admin.next(heard)
+		if health := w.health(t); strings.Contains(health, problem) == captured {
+			t.Errorf("%s: health says %s", name, health)
+		}
+	}
+	create("unowned", false)
+
+	w.allow(t, "eve", access.Cluster, access.ClusterName, access.Alter)
+	var old js.Stream
+	for _, subject := range []string{"other", subject} {
+		old, err = eve.js.UpdateStream(within(t), js.StreamConfig{Name: "old", Subjects: []string{subject}})
+		check(t, err)
+	}
+	letters, err := old.OrderedConsumer(within(t), js.OrderedConsumerConfig{})
+	check(t, err)
+	expect := func(name string) {
+		t.Helper()
+		m, err := letters.Next(js.FetchMaxWait(patience))
+		if check(t, err); !strings.HasSuffix(m.Subject(), "."+name) {
+			t.Errorf("got %s, want %s", m.Subject(), name)
+		}
+	}
+	create("owned", true)
+	expect("owned")
+	w.forget(t, "eve", access.Cluster)
+	create("revoked", false)
+	w.allow(t, "eve", access.Cluster, access.ClusterName, access.Alter)
+	create("granted", true)
+	expect("granted")
 }

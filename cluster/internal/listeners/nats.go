@@ -104,7 +104,7 @@ func (s *Set) ServeNATS(c NATSConfig) error {
 		KnowConsumerFeatures: func() error { return meta.KnowConsumerFeatures(c.Table()) },
 	}
 	if o.Security.Authenticator != nil {
-		o.Rules, streams.Unguarded = port, c.Port
+		o.Rules, streams.Unguarded, streams.Allows = port, c.Port, s.c.Protection.Allows
 	}
 	o.Service = func(sender router.Sender) router.Service {
 		actors := natsactors.Options{Actors: c.Calls, ACLs: port, Quotas: streams.Quotas, Logger: s.c.Logger}

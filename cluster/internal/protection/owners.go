@@ -40,6 +40,9 @@ func (p *Protection) Allows(o definition.Owner, op access.Operation, r access.Re
 	return security.NewGuard(nil, security.Options{Table: p.config.Table}).Authorize(caller.Who{Principal: owner}, op, r)
 }
 
+// Authenticates reports whether ACLs apply on this node.
+func (p *Protection) Authenticates() bool { return p.authenticator != nil }
+
 // principalOf is the principal that an owner would get by authenticating now. Authentication must be on.
 func (p *Protection) principalOf(o definition.Owner) *caller.Principal {
 	// The name alone does not make a user the node's admin: a token or a certificate may carry it too.

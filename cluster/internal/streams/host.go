@@ -58,6 +58,8 @@ type Config struct {
 
 	Republish func([]nats.Message) // sends messages to core NATS subscribers, and must not block; may be nil
 
+	Owners Owners
+
 	Count  func(stream.Counts)
 	Logger *slog.Logger
 	Now    func() time.Time

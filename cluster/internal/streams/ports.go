@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -16,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -65,17 +63,6 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 	}
 }
 
-// republisher returns streamactor.Ports.Republish. A node without a NATS listener reaches no subscribers, and says so once per incarnation.
-func (h *Host) republisher(p broker.LocalReplica) func([]nats.Message) {
-	if h.c.Republish != nil {
-		return h.c.Republish
-	}
-	warn := sync.OnceFunc(func() {
-		h.c.Logger.Warn("stream is not republished while this node leads it; start the node with a nats listener", "topic", p.Topic().Name)
-	})
-	return func([]nats.Message) { warn() }
-}
-
 // settings returns a reader of the topic's current settings, for one incarnation. A deleted topic keeps its last settings.
 func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 	number := p.Partition().Partition
@@ -96,13 +83,16 @@ func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 func (h *Host) settingsOf(t *placement.Topic, p record.Partition) stream.Settings {
 	c := &t.Config
 	s := stream.Settings{
-		Name:   strings.ReplaceAll(t.Name, ".", "_"),
+		Name:   streamName(t.Name),
 		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
 		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs, Mirrored: t.Mirrored(), FirstCopied: t.FirstCopied(p),
 	}
 	s.Limits.Markers = s.Limits.Markers && !s.Mirrored // those of the other cluster are copied
 	return s
 }
+
+// streamName returns the name by which NATS clients know a topic.
+func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
 
 // partitionLog is a stream's partition, in one term of its local replica.
 type partitionLog struct {

@@ -38,6 +38,8 @@ type advisories struct {
 	Writes []repair.FailedWrite `json:"writes,omitempty"`
 	Missed []streams.Missed     `json:"missed,omitempty"`
 
+	Streams []streams.Problem `json:"streams,omitempty"`
+
 	Paused        map[string]string `json:"paused,omitempty"` // why, by application
 	PausedQueries []string          `json:"paused_queries,omitempty"`
 }
@@ -71,8 +73,8 @@ func (l *Sampler) advisoriesHere(ctx context.Context) advisories {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout/2)
 	defer cancel()
 	a.Readers = l.readersOfLosses(ctx, sinks)
-	if l.c.Missed != nil {
-		a.Missed = l.c.Missed(ctx)
+	if l.c.Streams != nil {
+		a.Streams, a.Missed = l.c.Streams.Problems(ctx), l.c.Streams.Missed(ctx)
 	}
 	return a
 }
@@ -117,7 +119,7 @@ func (l *Sampler) gatherAdvisories(ctx context.Context) (all advisories, late []
 		all.Warned, all.Queries = append(all.Warned, a.Warned...), append(all.Queries, a.Queries...)
 		all.Writes, all.Missed = append(all.Writes, a.Writes...), append(all.Missed, a.Missed...)
 		maps.Copy(all.Paused, a.Paused)
-		all.PausedQueries = append(all.PausedQueries, a.PausedQueries...)
+		all.PausedQueries, all.Streams = append(all.PausedQueries, a.PausedQueries...), append(all.Streams, a.Streams...)
 		for number, names := range a.Readers {
 			all.Readers[number] = append(all.Readers[number], names...)
 		}
@@ -136,7 +138,8 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss, visible 
 	ofMirrors := l.mirrorChecks(&all)
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	checks = slices.Concat(pauseChecks(all.Paused, l.c.HideErrors), missedChecks(all.Missed, visible), ofMirrors)
+	checks = slices.Concat(pauseChecks(all.Paused, l.c.HideErrors), missedChecks(all.Missed, visible), ofMirrors,
+		streamChecks(all.Streams, visible))
 	say := func(name, says, remedy string) {
 		checks = append(checks, health.Check{Name: name, Says: says, Remedy: remedy})
 	}

@@ -47,10 +47,7 @@ func missedChecks(partitions []streams.Missed, visible func() []broker.Topic) (c
 	if len(partitions) == 0 {
 		return nil
 	}
-	sees := map[string]bool{}
-	for _, t := range visible() {
-		sees[t.Name] = true
-	}
+	sees := namesOf(visible())
 	sums := map[[2]string]streams.Missed{}
 	for _, m := range partitions {
 		key := [2]string{m.Topic, m.Queue}
@@ -87,4 +84,33 @@ func missedChecks(partitions []streams.Missed, visible func() []broker.Topic) (c
 		})
 	}
 	return checks
+}
+
+// streamChecks names the first maxReaders problems of visible topics.
+func streamChecks(problems []streams.Problem, visible func() []broker.Topic) (checks []health.Check) {
+	if len(problems) == 0 {
+		return nil
+	}
+	sees := namesOf(visible())
+	slices.SortFunc(problems, func(a, b streams.Problem) int { return cmp.Compare(a.Says, b.Says) })
+	for _, p := range problems {
+		if sees[p.Topic] && len(checks) < maxReaders {
+			checks = append(checks, health.Check{Name: "stream", Says: p.Says, Remedy: p.Remedy})
+		}
+	}
+	if more := len(problems) - len(checks); more > 0 {
+		checks = append(checks, health.Check{
+			Name: "stream", Says: fmt.Sprintf("problems of streams that are not listed: %d", more),
+			Remedy: "solve the listed ones, and ask again as a user who may describe all topics",
+		})
+	}
+	return checks
+}
+
+func namesOf(topics []broker.Topic) map[string]bool {
+	names := map[string]bool{}
+	for _, t := range topics {
+		names[t.Name] = true
+	}
+	return names
 }

@@ -72,7 +72,7 @@ type Config struct {
 	FailingQueries func() []string    // their ids; it may be nil
 	SQL            *statements.Engine // it may be nil
 
-	Missed func(context.Context) []streams.Missed // it may be nil
+	Streams *streams.Host // it may be nil
 
 	FailedWrites func() []repair.FailedWrite // it may be nil
 

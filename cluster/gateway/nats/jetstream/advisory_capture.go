@@ -1,7 +1,7 @@
 package jetstream
 
-// A stream whose subjects match advisories stores them. The node that publishes an advisory appends it, as no user: the authorizer has
-// checked whoever gave the stream those subjects. Advisories wait in memory until then, and are retried under their id, so that the
+// A stream whose subjects match advisories stores them. The node that publishes an advisory appends it, as no user, while
+// the owner of those subjects has the permissions. Advisories wait in memory until then, and are retried under their id, so that the
 // stream's duplicate window drops a second copy.
 
 import (
@@ -33,7 +33,7 @@ func (s *Service) capturing(subject string) *streamView {
 	}
 	st := c.subjects().find([]byte(subject))
 	names := func(filter string) bool { return nats.CapturesAdvisories(filter) && nats.Match(filter, subject) }
-	if st == nil || s.guarded && !slices.ContainsFunc(st.config.Subjects, names) {
+	if st == nil || s.guarded && (!slices.ContainsFunc(st.config.Subjects, names) || st.config.MayCaptureAdvisories(s.allows) != nil) {
 		return nil
 	}
 	return st

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/internal/medianclock"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
@@ -34,6 +35,8 @@ type Options struct {
 	// Unguarded is the port without the authorizer, if there is one; every client is then authenticated. It is used for the
 	// subject index, for pumps, and for statistics of which a client sees only its own part. Nil means no authorization.
 	Unguarded Port
+	// Allows decides for the owners of settings. It is required with Unguarded.
+	Allows config.Authorizer
 	// Quotas is charged for what clients read from streams. May be nil.
 	Quotas listener.Quotas
 	// Requests is charged for publishes in flight, and Responses for what is read from streams until it is sent. Nil: no limit.
@@ -83,6 +86,7 @@ type Service struct {
 
 	guarded   bool // port checks ACLs
 	unguarded Port // the same as port if that checks no ACLs
+	allows    config.Authorizer
 	quotas    listener.Quotas
 	unstored  func(Loss)
 
@@ -118,7 +122,7 @@ var _ router.Service = (*Service)(nil)
 func New(port Port, sender router.Sender, o Options) *Service {
 	s := &Service{
 		port: port, sender: sender, log: o.Logger, now: o.Now, ahead: o.Ahead, unstored: o.Unstored,
-		guarded: o.Unguarded != nil, unguarded: o.Unguarded, quotas: o.Quotas,
+		guarded: o.Unguarded != nil, unguarded: o.Unguarded, allows: o.Allows, quotas: o.Quotas,
 		bytes: budget.New(maxBytesInFlight), requests: budget.New(maxRequests), closing: make(chan struct{}),
 		publishes: o.Requests, responses: o.Responses, staging: budget.NewPool(fitted(o.Requests, 2, maxStagedBytes)),
 		gets: budget.New(fitted(o.Responses, nats.MaxPayloadBytes, maxRequests)), maxPulls: fitted(o.Requests, pullBytes, maxPulls),
