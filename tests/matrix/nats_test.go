@@ -50,3 +50,12 @@ func (p *place) asAdmin(use func(jetstream.JetStream) error) error {
 func (p *place) createOverNATS(create func(context.Context, jetstream.JetStream) error) error {
 	return retry(p.ctx, func() error { return p.asAdmin(func(js jetstream.JetStream) error { return create(p.ctx, js) }) })
 }
+
+// createStream creates the row's input as a stream, with the settings of a feature.
+func (p *place) createStream(c jetstream.StreamConfig) error {
+	c.Name, c.Subjects, c.MaxAge = p.name, []string{p.name + ".>"}, retention
+	return p.createOverNATS(func(ctx context.Context, js jetstream.JetStream) error {
+		_, err := js.CreateStream(ctx, c)
+		return err
+	})
+}
