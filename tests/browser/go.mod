@@ -88,6 +88,7 @@ require (
 	github.com/chromedp/chromedp v0.24.0
 	github.com/millstream-io/millstream v0.0.0
 	github.com/nats-io/nats.go v1.56.0
+	github.com/robfig/cron/v3 v3.0.1 // indirect
 	github.com/twmb/franz-go v1.22.2
 )
 
