@@ -37,6 +37,7 @@
 //	linked        the newer metadata of a node that others can reach
 //	markers       streams, and also one with a subject delete marker
 //	operations    a node that was recovered from a cluster of three, with balancer settings
+//	publishing    streams with counters, schedules and the other settings of publishes; consumers with priority groups
 //	schemas       registered schemas of each language
 //	settings      group settings and cluster-wide defaults
 //	shares        a share group with a record in each state

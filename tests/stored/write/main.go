@@ -35,6 +35,7 @@ var features = map[string]string{
 	"shares": "shares", "jobs": "jobs", "actors": "actors",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect",
 	"operations": "linked operations balancer", "capture": "capture", "views": "views", "consumers": "consumers", "settings": "settings",
+	"publishing": "publishing",
 }
 
 // contents is the set of features of one archive.
@@ -112,7 +113,7 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.GRPC = "127.0.0.1:0"
 		case "consumers", "billing", "shares", "mails", "jobs":
 			config.Kafka = "127.0.0.1:0"
-		case "streams":
+		case "streams", "publishing":
 			config.NATS = "127.0.0.1:0"
 		case "schemas":
 			config.Schemas = languages.All()
@@ -140,27 +141,28 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 		return w, err
 	}
 	writers := map[string]func() error{
-		"access":    func() error { return addACLs(ctx, m, &w) },
-		"actors":    func() error { return leaveActors(ctx, m) },
-		"balancer":  func() error { return configureBalancer(ctx, m) },
-		"billing":   func() error { return consumeInvoices(ctx, m, &w) },
-		"capture":   func() error { return captureShop(ctx, m) },
-		"connect":   func() error { return copyLines(ctx, m, files, &w) },
-		"consumers": func() error { return beginHandover(ctx, m) },
-		"erasure":   func() error { return compactAndErase(ctx, m, &w) },
-		"archive":   func() error { return tierArchive(ctx, m, &w) },
-		"jobs":      func() error { return startJob(ctx, m, files) },
-		"journals":  func() error { return writeJournals(ctx, m, &w) },
-		"mails":     func() error { return shareMails(ctx, m, &w) },
-		"markers":   func() error { return mark(ctx, m, &w) },
-		"postgres":  func() error { return capturePostgres(ctx, m, &w) },
-		"schemas":   func() error { return register(ctx, m, &w) },
-		"settings":  func() error { return addSettings(ctx, m) },
-		"shares":    func() error { return shareRecords(ctx, m) },
-		"sql":       func() error { return define(ctx, m) },
-		"tiered":    func() error { return tier(ctx, m, &w) },
-		"views":     func() error { return defineViews(ctx, m) },
-		"workers":   func() error { return registerWorkers(ctx, m) },
+		"access":     func() error { return addACLs(ctx, m, &w) },
+		"actors":     func() error { return leaveActors(ctx, m) },
+		"balancer":   func() error { return configureBalancer(ctx, m) },
+		"billing":    func() error { return consumeInvoices(ctx, m, &w) },
+		"capture":    func() error { return captureShop(ctx, m) },
+		"connect":    func() error { return copyLines(ctx, m, files, &w) },
+		"consumers":  func() error { return beginHandover(ctx, m) },
+		"erasure":    func() error { return compactAndErase(ctx, m, &w) },
+		"archive":    func() error { return tierArchive(ctx, m, &w) },
+		"jobs":       func() error { return startJob(ctx, m, files) },
+		"journals":   func() error { return writeJournals(ctx, m, &w) },
+		"mails":      func() error { return shareMails(ctx, m, &w) },
+		"markers":    func() error { return mark(ctx, m, &w) },
+		"postgres":   func() error { return capturePostgres(ctx, m, &w) },
+		"publishing": func() error { return usePublishing(ctx, m) },
+		"schemas":    func() error { return register(ctx, m, &w) },
+		"settings":   func() error { return addSettings(ctx, m) },
+		"shares":     func() error { return shareRecords(ctx, m) },
+		"sql":        func() error { return define(ctx, m) },
+		"tiered":     func() error { return tier(ctx, m, &w) },
+		"views":      func() error { return defineViews(ctx, m) },
+		"workers":    func() error { return registerWorkers(ctx, m) },
 	}
 	for _, feature := range c {
 		if write, has := writers[feature]; has { // the others only configure the nodes, or belong to packing
