@@ -58,6 +58,7 @@ func TestQuick(t *testing.T) {
 		"# ratio p99_ms end-to-end/1KB/fsync/millstream-kafka / end-to-end/1KB/fsync/kfake-sync = ",
 		"# ratio rate_per_s three/1KB/8x8/fsync/millstream-kafka-3 / three/1KB/8x8/fsync/jetstream-r3-sync-always = ",
 		"# ratio p50_ms three/publish-one/100B/fsync/millstream-kafka-3 / three/publish-one/100B/fsync/jetstream-r3-sync-always = ",
+		"# ratio batches_per_s three/atomic/100x1KB/9/fsync/millstream-nats-3 / three/atomic/100x1KB/9/fsync/jetstream-r3-sync-always = ",
 		`"subject":"text-transformer/fsync/topology-on-member"`, `"subject":"text-transformer/fsync/franz-go-loop"`,
 		"# ratio consume_per_s pull-acks/1KB/1x1/fsync/millstream-nats / pull-acks/1KB/1x1/page-cache/jetstream-default = ",
 		"# ratio mb_per_s produce/1KB/8x8/fsync/millstream-kafka / produce/1KB/8x8/fsync/raw-fdatasync-1MB = ",

@@ -179,7 +179,7 @@ var roles = map[string]func(words []string) error{
 	},
 	"kfake":       func(words []string) error { return server.Kfake(words[0], os.Stdout) },
 	"jetstream":   func(words []string) error { return serveJetStream(words[0] == "always", words[1]) },
-	"three":       func(words []string) error { return serveThree(words[0]) },
+	"three":       func(words []string) error { return serveThree(words[0] == "nats", words[1]) },
 	"jetstream3":  func(words []string) error { return serveJetStreamThree(words[0]) },
 	"transformer": func(words []string) error { return serveTopology(words[0], transformer) },
 	"word-count":  func(words []string) error { return serveTopology(words[0], wordCount) },

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/url"
@@ -18,8 +19,9 @@ import (
 
 // Three servers that are one cluster run in one process, so that their CPU time is counted together.
 const (
-	millThree = "millstream-kafka-3"
-	jsThree   = "jetstream-r3-sync-always"
+	millThree     = "millstream-kafka-3"
+	millThreeNATS = "millstream-nats-3"
+	jsThree       = "jetstream-r3-sync-always"
 )
 
 // threes are the subjects of the trials for clusters.
@@ -28,22 +30,26 @@ func (c settings) threes() []peer {
 		return nil
 	}
 	return []peer{
-		{millThree, "three nodes, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three"),
+		{millThree, "three nodes, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three", "kafka"),
 			func(p *harness.Process) load.Door { return load.Kafka{Brokers: strings.Split(p.Kafka, ",")} }},
 		{jsThree, "three JetStream servers, R3 on files, sync always, asynchronous publishes", fsync, true, "", c.role("jetstream3"),
 			func(p *harness.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 3} }},
 	}
 }
 
-// serveThree runs three nodes until it is killed.
-func serveThree(dir string) error {
+// serveThree runs three nodes until it is killed. Their listener is for NATS or for Kafka.
+func serveThree(forNATS bool, dir string) error {
 	links, err := harness.FreeAddresses(3)
 	if err != nil {
 		return err
 	}
 	var configs []cluster.Config
 	for i, link := range links {
-		configs = append(configs, cluster.Config{DataDir: filepath.Join(dir, fmt.Sprint(i)), Kafka: "127.0.0.1:0", Link: link, Join: links})
+		c := cluster.Config{DataDir: filepath.Join(dir, fmt.Sprint(i)), Kafka: "127.0.0.1:0", Link: link, Join: links}
+		if forNATS {
+			c.Kafka, c.NATS = "", c.Kafka
+		}
+		configs = append(configs, c)
 	}
 	members, err := clustertest.Launch(configs...)
 	if err != nil {
@@ -51,7 +57,7 @@ func serveThree(dir string) error {
 	}
 	var doors []string
 	for _, m := range members {
-		doors = append(doors, m.KafkaAddr())
+		doors = append(doors, cmp.Or(m.NATSAddr(), m.KafkaAddr()))
 	}
 	fmt.Println(strings.Join(doors, ","))
 	select {}

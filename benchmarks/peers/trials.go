@@ -228,6 +228,9 @@ var trials = []trial{
 		name: "three/publish-one/100B", three: true, load: drive.Load{Producers: 1, ValueBytes: 100, OneByOne: true}, how: drive.Produce,
 		bars: []bar{{figure: "p50_ms", of: millThree, to: jsThree, most: 1.3}},
 	},
+	atomicLoad{producers: 1, messages: 10, valueBytes: 100}.trial("10x100B/1"),
+	atomicLoad{producers: 1, messages: 100, valueBytes: 1000}.trial("100x1KB/1"),
+	atomicLoad{producers: 9, messages: 100, valueBytes: 1000}.trial("100x1KB/9"),
 	{
 		name: "text-transformer", alone: true, other: settings.transform,
 		own: []peer{{name: topologyOnMember, durability: fsync}, {name: loopOnMember, durability: fsync}},
