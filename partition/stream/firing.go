@@ -35,6 +35,7 @@ type round struct {
 // firing is an occurrence that is due.
 type firing struct {
 	occurrence
+	subject  string
 	schedule *schedule.Schedule // nil until its record is read
 	content  record.Offset      // of the record to copy; -1 until it is chosen
 }
@@ -75,9 +76,10 @@ func (c *Core) beginRound() {
 			break
 		}
 		o := heap.Pop(&s.order).(occurrence)
-		if repeated := len(due) > 0 && due[len(due)-1].occurrence == o; !repeated && c.isPending(o) {
-			e, _ := c.index.Get(o.offset)
-			due, size = append(due, firing{occurrence: o, content: -1}), size+e.Bytes
+		e, _ := c.index.Get(o.offset)
+		f := firing{occurrence: o, subject: e.Subject, content: -1}
+		if repeated := len(due) > 0 && due[len(due)-1].occurrence == o; !repeated && c.isPending(f) {
+			due, size = append(due, f), size+e.Bytes
 		}
 	}
 	if len(due) > 0 {
@@ -89,7 +91,7 @@ func (c *Core) beginRound() {
 // leaves those beyond roundBytes to the next round.
 func (c *Core) readRound() bool {
 	s, r := &c.scheduling, c.scheduling.round
-	r.firings = slices.DeleteFunc(r.firings, func(f firing) bool { return !c.isPending(f.occurrence) })
+	r.firings = slices.DeleteFunc(r.firings, func(f firing) bool { return !c.isPending(f) })
 	for i := range r.firings {
 		if f := &r.firings[i]; r.records[f.offset] == nil {
 			c.reads.want(f.offset)
@@ -197,7 +199,7 @@ func (c *Core) decideFiring(d *draft, p *publishing) bool {
 	if c.isFull(d, &r) || !c.prepare(d, p, needsLog) {
 		return false
 	}
-	if c.rules().Sealed || !c.isPending(p.firings[p.next].occurrence) {
+	if c.rules().Sealed || !c.isPending(p.firings[p.next]) {
 		c.attach(d, p, Receipt{Verdict: NotASchedule}, -1)
 		return true
 	}

@@ -42,11 +42,10 @@ type scheduling struct {
 	again   retry
 }
 
-// occurrence is the next time that a schedule is due.
+// occurrence is the next time that a schedule is due. The index has its subject.
 type occurrence struct {
-	subject string
-	offset  record.Offset
-	dueMs   int64
+	offset record.Offset
+	dueMs  int64
 }
 
 func isSchedule(r *record.Record) bool {
@@ -58,10 +57,11 @@ func shortened(subject []byte) string { return string(nats.Shorten(bytes.Clone(s
 
 // followSchedules is the step of the fold, for a record that the index has just been given.
 func (c *Core) followSchedules(r *record.Record, subject string) {
+	name := shortened([]byte(subject))
 	if scheduler := header(r, nats.HeaderScheduler); len(scheduler) > 0 {
 		c.advanceSchedule(shortened(scheduler), r)
-	} else if o, pending := c.scheduling.bySubject[shortened([]byte(subject))]; pending {
-		c.changeDue(o, r, neverDue) // as in JetStream, any other message on its subject ends a schedule
+	} else if o, pending := c.scheduling.bySubject[name]; pending {
+		c.changeDue(name, o, r, neverDue) // as in JetStream, any other message on its subject ends a schedule
 	}
 	if len(header(r, nats.HeaderSchedule)) == 0 {
 		return
@@ -73,7 +73,7 @@ func (c *Core) followSchedules(r *record.Record, subject string) {
 	s, err := schedule.ParseStored(subject, r.Headers, c.zone)
 	if err == nil {
 		if due, ok := s.First(e.Time); ok {
-			c.setDue(occurrence{e.Subject, r.Offset, ceilMs(due)})
+			c.setDue(e.Subject, occurrence{r.Offset, ceilMs(due)})
 			return
 		}
 		err = schedule.ErrPattern
@@ -93,13 +93,13 @@ func (c *Core) advanceSchedule(subject string, r *record.Record) {
 		delete(c.scheduling.bySubject, subject)
 		c.index.Remove(o.offset)
 	} else if due, err := time.Parse(time.RFC3339Nano, next); err == nil {
-		c.changeDue(o, r, ceilMs(due))
+		c.changeDue(subject, o, r, ceilMs(due))
 	}
 }
 
-func (c *Core) changeDue(o occurrence, by *record.Record, dueMs int64) {
+func (c *Core) changeDue(subject string, o occurrence, by *record.Record, dueMs int64) {
 	o.dueMs = dueMs
-	if o = c.setDue(o); c.index.Has(o.offset) {
+	if o = c.setDue(subject, o); c.index.Has(o.offset) {
 		c.scheduling.noteChange(o.offset, scheduleChange{by.Offset, o.dueMs})
 	}
 }
@@ -107,19 +107,19 @@ func (c *Core) changeDue(o occurrence, by *record.Record, dueMs int64) {
 func ceilMs(t time.Time) int64 { return t.Add(time.Millisecond - 1).UnixMilli() }
 
 // setDue returns the occurrence that it has set, which is later if an erased record has advanced the schedule.
-func (c *Core) setDue(o occurrence) occurrence {
+func (c *Core) setDue(subject string, o occurrence) occurrence {
 	s := &c.scheduling
 	if saved, ok := c.saver.due[o.offset]; ok {
 		o.dueMs = max(o.dueMs, saved)
 	}
 	if o.dueMs == neverDue {
-		delete(s.bySubject, o.subject)
+		delete(s.bySubject, subject)
 		return o
 	}
 	if s.bySubject == nil {
 		s.bySubject = map[string]occurrence{}
 	}
-	s.bySubject[o.subject] = o
+	s.bySubject[subject] = o
 	heap.Push(&s.order, o)
 	c.pruneSchedules()
 	return o
@@ -146,8 +146,8 @@ func (c *Core) pruneSchedules() {
 }
 
 // isPending reports whether an occurrence has still to fire.
-func (c *Core) isPending(o occurrence) bool {
-	return c.scheduling.bySubject[o.subject] == o && c.index.Has(o.offset) && !c.index.HasLapsed(o.offset)
+func (c *Core) isPending(f firing) bool {
+	return c.scheduling.bySubject[f.subject] == f.occurrence && c.index.Has(f.offset) && !c.index.HasLapsed(f.offset)
 }
 
 // checkScheduler rejects a publish that would end a schedule on a subject whose newest record is none.
@@ -206,6 +206,6 @@ func (h *occurrences) Push(x any) { *h = append(*h, x.(occurrence)) }
 func (h *occurrences) Pop() any {
 	last := len(*h) - 1
 	o := (*h)[last]
-	(*h)[last], *h = occurrence{}, (*h)[:last]
+	*h = (*h)[:last]
 	return o
 }

@@ -106,12 +106,8 @@ func (x *Index) sealBefore(o record.Offset) {
 		return
 	}
 	b.bloom = make([]uint64, min(1<<bits.Len(uint(len(b.names)/6)), maxBloomWords))
-	for slot, s := range b.subjects {
-		if s == nil {
-			b.addToBloom(hashOf(b.names[slot]))
-		} else {
-			b.addToBloom(s.hash)
-		}
+	for _, name := range b.names {
+		b.addToBloom(hashOf(name))
 	}
 	if x.subjects.blind {
 		clear(b.subjects) // one for each record, which weigh does not count

@@ -87,7 +87,6 @@ type subjects struct {
 
 type subject struct {
 	name  string
-	hash  uint64
 	count int64
 
 	// Both were offsets of its records, and no record lies outside them. They are made exact on demand.
@@ -126,7 +125,6 @@ func (x *Index) subjectFor(name []byte) *subject {
 		}
 	}
 	s := &subject{name: string(name)}
-	s.hash = hashOf(s.name)
 	if !t.blind {
 		t.named[s.name] = s
 		t.nameBytes += len(name)
@@ -226,7 +224,7 @@ func (t *subjects) narrow(filter *Filter, from record.Offset) (lo, hi record.Off
 		if s.last >= from {
 			lo, hi = min(lo, s.first), max(hi, s.last+1)
 			if len(hashes) <= maxHashes {
-				hashes = append(hashes, s.hash)
+				hashes = append(hashes, hashOf(s.name))
 			}
 		}
 	}
@@ -271,7 +269,7 @@ func (x *Index) newestOf(s *subject) record.Offset {
 	case int64(len(s.own)) == s.count:
 		s.last = s.own[len(s.own)-1].offset
 	case !x.Has(s.last):
-		o, ok := x.lastBefore(only(s.name), s.last, []uint64{s.hash})
+		o, ok := x.lastBefore(only(s.name), s.last, []uint64{hashOf(s.name)})
 		if !ok {
 			return -1
 		}
