@@ -328,8 +328,8 @@ func protocolSuites(z *sizes) []step {
 			packages: "./tests/nats", run: "^TestSuite$", flags: []string{"-parallel=" + strconv.Itoa(3*runtime.NumCPU())},
 			args: []string{"-suite", "-data-in=" + memoryFolder()},
 		}),
-		suite("nats/suite-three", 40, natsAPI+"tests/nats", nil, goTest{
-			packages: "./tests/nats", run: "^TestSuite$//^TestConsumer(Overflow|Pinned|Unpin|Prioritized)$",
+		suite("nats/suite-three", 80, natsAPI+"tests/nats", nil, goTest{
+			packages: "./tests/nats", run: "^TestSuite$//^Test(Consumer(Overflow|Pinned|Unpin|Prioritized)|KeyValueRePublish|.*Schedule.*)$",
 			args: []string{"-suite", "-suite-nodes=3"},
 		}),
 	}

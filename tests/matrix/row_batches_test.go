@@ -34,7 +34,8 @@ func (b *batches) send(ctx context.Context, i item) error {
 	id := rand.Text()
 	message := func(n int) *nats.Msg {
 		place := strconv.Itoa(n)
-		return &nats.Msg{Subject: b.name + "." + place, Data: i.text(), Header: nats.Header{"Nats-Batch-Id": {id}, "Nats-Batch-Sequence": {place}}}
+		header := nats.Header{"Nats-Batch-Id": {id}, "Nats-Batch-Sequence": {place}}
+		return &nats.Msg{Subject: b.name + "." + place, Data: i.text(), Header: header}
 	}
 	for n := 1; n < messagesInBatch; n++ {
 		if err := b.js.Conn().PublishMsg(message(n)); err != nil {
