@@ -58,6 +58,10 @@ type Ports struct {
 	Append func(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(base record.Offset, err error))
 	// Skip carries out stream.Effects.Skip, with the errors of Append.
 	Skip func(to record.Offset, deadline time.Time, done func(error))
+	// Keep carries out stream.Effects.Keep, with the errors of Append.
+	Keep func(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(error))
+	// ReadOrigin reads the origin of a mirror or a source. It sets all fields of the response but Token.
+	ReadOrigin func(r stream.ReadOrigin, deadline time.Time, done func(stream.OriginRead))
 	// Trim deletes the records before an offset.
 	Trim func(to record.Offset, deadline time.Time, done func(error))
 
@@ -82,6 +86,8 @@ type Ports struct {
 	Events func([]stream.Event)
 	// BadSchedule is told of schedules that will not fire, in Receive. May be nil.
 	BadSchedule func(stream.BadSchedule)
+	// CopyWarning is told why a mirror or a source has stopped or missed records, in Receive. May be nil.
+	CopyWarning func(string)
 	// Republish sends messages to the subscribers of their subjects, in Receive. May be nil.
 	Republish func([]nats.Message)
 }

@@ -172,6 +172,7 @@ func (s *shell) apply(c actors.Context, e stream.Effects, err error) {
 	}
 	if e.Stop == nil {
 		s.act(e, c.Now())
+		s.copyOrigins(e, c.Now())
 	}
 	for _, r := range e.Replies {
 		a := s.askers[r.Req]
@@ -251,6 +252,24 @@ func (s *shell) act(e stream.Effects, now time.Time) {
 	for _, b := range e.Buries {
 		token := b.Token
 		s.p.Bury(b, deadline, func(err error) { post(stream.Buried{Token: token, Err: err}) })
+	}
+}
+
+// copyOrigins is act for a mirror and for sources.
+func (s *shell) copyOrigins(e stream.Effects, now time.Time) {
+	post, deadline := s.post, now.Add(effectTime)
+	for i := 0; s.p.CopyWarning != nil && i < len(e.CopyWarnings); i++ {
+		s.p.CopyWarning(e.CopyWarnings[i])
+	}
+	if e.Keep != nil {
+		s.p.Keep(e.Keep.Frame, e.Keep.ExpectEnd, deadline, func(err error) { post(stream.Kept{Err: err}) })
+	}
+	for _, r := range e.ReadOrigins {
+		token := r.Token
+		s.p.ReadOrigin(r, deadline, func(a stream.OriginRead) {
+			a.Token = token
+			post(a)
+		})
 	}
 }
 

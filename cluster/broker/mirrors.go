@@ -208,7 +208,7 @@ func (b *Broker) admitCopiedBatch(batch record.Batch) error {
 func CheckWritable(t *placement.Topic, v *segment.View) error {
 	switch {
 	case !t.Mirrored():
-		return nil
+		return checkStreamWritable(t, v)
 	case v == nil || !v.Ready:
 		return unapplied.Mark(fault.New(fault.NotLeader, "this node does not lead that partition of topic %s", t.Name).
 			WithHint("refresh the metadata and ask the leader"))

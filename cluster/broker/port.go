@@ -63,6 +63,7 @@ type Inner interface {
 	StreamRows
 	ShareState
 	Mirrors
+	Origins
 	// Table is the newest metadata. It is immutable, and tells everything.
 	Table() *placement.Table
 	// Fence shuts out older epochs of a producer.

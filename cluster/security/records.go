@@ -33,6 +33,10 @@ func (a authorization) needProduce(p *broker.Produce) error {
 		return err
 	}
 	t := a.topic(p.Topic, p.TopicID)
+	if t != nil && t.Config.Stream.HasSources() && !a.may(access.Delete, topicNamed(t.Name)) &&
+		mayContain(p.Frame, nats.HeaderStreamSource, movesSource) {
+		return a.refuse(access.Delete, topicNamed(t.Name))
+	}
 	if t == nil || t.Config.Stream == nil || !t.Config.Stream.AllowRollup {
 		return nil
 	}

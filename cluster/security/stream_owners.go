@@ -35,6 +35,9 @@ func (a authorization) needStream(topic string, value *string, bound *config.Str
 		}
 	}
 	asCaller := func(_ definition.Owner, op access.Operation, r access.Resource) error { return a.need(op, r) }
+	if err := a.needOrigins(topic, s, bound); err != nil {
+		return err
+	}
 	if changesRepublishing(s, bound) {
 		if err := s.MayRepublish(topic, asCaller); err != nil {
 			return err
@@ -74,11 +77,12 @@ func (a authorization) withOwners(value *string, bound *config.Stream) *string {
 		return value
 	}
 	s, _ := parseStream(value)
-	if s == nil || s.Republish == nil && s.AdvisoryOwner == nil && len(s.AdvisorySubjects()) == 0 {
+	if s == nil || s.Republish == nil && s.AdvisoryOwner == nil && len(s.AdvisorySubjects())+len(s.Origins()) == 0 {
 		return value
 	}
 	p := a.who.Principal
 	caller := config.Owner{Name: p.Name, Host: p.Host, Life: p.Life, Super: p.Super}
+	a.ownOrigins(s, bound, caller)
 	if changesRepublishing(s, bound) {
 		s.Republish.Owner = caller
 	} else if s.Republish != nil {

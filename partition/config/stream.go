@@ -68,6 +68,9 @@ type Stream struct {
 	Republish      *Republish `json:"republish,omitempty"`
 	AdvisoryOwner  *Owner     `json:"advisory_owner,omitempty"` // of the AdvisorySubjects
 
+	Mirror  *StreamSource  `json:"mirror,omitempty"` // then there are no Subjects
+	Sources []StreamSource `json:"sources,omitempty"`
+
 	Client json.RawMessage `json:"client,omitempty"` // client settings that the engine stores but does not use
 }
 
@@ -81,9 +84,13 @@ func (s *Stream) Marks() bool { return s != nil && s.MarkerTTL > 0 && !s.Sealed 
 const markerGraceMs = 24 * 60 * 60 * 1000
 
 // LogRetentionMs is the age at which the log deletes records by itself, KeepAll for never. A stream that writes markers must
-// still see its expired records, even after its nodes were down, and then moves the log start itself.
+// still see its expired records, even after its nodes were down, and then moves the log start itself. So does a stream with sources,
+// whose newest records say how far it has copied.
 func (t *Topic) LogRetentionMs() int64 {
-	if t.RetentionMs > 0 && t.Stream.Marks() {
+	if t.Stream.HasSources() && t.streamMovesLogStart() {
+		return KeepAll
+	}
+	if t.RetentionMs > 0 && (t.Stream.Marks() || t.Stream.HasSources()) {
 		return min(t.RetentionMs+markerGraceMs, math.MaxInt64/int64(time.Millisecond))
 	}
 	return t.RetentionMs
@@ -93,5 +100,6 @@ func (t *Topic) LogRetentionMs() int64 {
 // keep, or to act on new ones. All publishes to such a stream are decided on its index. Nil is not tended.
 func (s *Stream) Tended() bool {
 	return s != nil && (s.Retention != RetainToLimits || s.MaxRecords > 0 || s.MaxBytes > 0 || s.MaxPerSubject > 0 ||
-		s.AllowRollup || s.AllowTTL || s.Sealed || s.AllowCounter || s.Republish != nil || s.FirstSequence > 0)
+		s.AllowRollup || s.AllowTTL || s.Sealed || s.AllowCounter || s.Republish != nil || s.FirstSequence > 0 ||
+		s.IsMirror() || s.HasSources())
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func streamTooLong(n int) error {
 
 func (s *Stream) check() error {
 	switch tokens, dot := strings.CutSuffix(s.Prefix, "."); {
-	case len(s.Subjects) == 0 || len(s.Subjects) > MaxSubjects:
+	case len(s.Subjects)+len(s.Origins()) == 0 || len(s.Subjects) > MaxSubjects:
 		return fmt.Errorf("it has %d subjects, not 1 to %d", len(s.Subjects), MaxSubjects)
 	case s.Prefix != "" && (!dot || !nats.ValidSubject(tokens)):
 		return fmt.Errorf("prefix %q is not a subject followed by a dot", clip(s.Prefix))
@@ -93,13 +94,13 @@ func (s *Stream) check() error {
 			}
 		}
 	}
-	return s.checkPublishing()
+	return cmp.Or(s.checkPublishing(), s.checkSources())
 }
 
 // storedStream parses a value that was validated earlier; nil if it binds nothing.
 func storedStream(value string) *Stream {
 	s := new(Stream)
-	if json.Unmarshal([]byte(value), s) != nil || len(s.Subjects) == 0 {
+	if json.Unmarshal([]byte(value), s) != nil || len(s.Subjects)+len(s.Origins()) == 0 {
 		return nil
 	}
 	return s

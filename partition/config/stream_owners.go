@@ -1,6 +1,6 @@
 package config
 
-// Two settings of a stream show its readers, or others, what ACLs could keep from them. Like a connector, each acts with the permissions
+// Some settings of a stream show its readers, or others, what ACLs could keep from them. Like a connector, each acts with the permissions
 // of the user who set it, and stops when that user loses one. The authorizer writes the owners, whatever a request has in their place.
 
 import (

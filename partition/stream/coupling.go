@@ -4,7 +4,6 @@ package stream
 // it, and then joins the draft as a whole. One append is one entry of the log, so a crash or a change of leader leaves all or nothing.
 
 import (
-	"math/big"
 	"slices"
 )
 
@@ -78,6 +77,9 @@ func (c *Core) decideInTurn(d *draft, p *publishing) bool {
 	r := c.propose(&p.proposals[p.next])
 	if f := c.uncommittedWith(r.id); f != nil && f != d.flight {
 		return false
+	}
+	if p.copies != nil {
+		return c.decideCopy(d, p, &r)
 	}
 	return c.decideOne(d, p, &r)
 }
@@ -170,16 +172,16 @@ type additions struct {
 // drafted is the records of one subject among additions.
 type drafted struct {
 	records  int64
-	sequence uint64   // of the last
-	total    *big.Int // of the last, if it is an increment
-	schedule bool     // the last is one
+	sequence uint64  // of the last
+	counter  counter // of the last, if it is an increment
+	schedule bool    // the last is one
 }
 
 func (a *additions) add(r *proposed, sequence uint64) {
 	if a.subjects == nil {
 		a.subjects = map[string]drafted{}
 	}
-	a.subjects[r.subject] = drafted{a.subjects[r.subject].records + 1, sequence, r.total, isSchedule(&r.Record)}
+	a.subjects[r.subject] = drafted{a.subjects[r.subject].records + 1, sequence, counter{r.total, r.shares}, isSchedule(&r.Record)}
 	a.count++
 	a.bytes += r.bytes
 }

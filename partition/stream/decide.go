@@ -58,12 +58,14 @@ type proposed struct {
 	id        []byte // nil where none is remembered
 	increment []byte
 	scheduler []byte // the subject of a schedule that it ends
+	copied    bool   // from a source
 
 	// Only for a guarded draft.
 	rollup  []byte
 	subject string
 	bytes   int64
 	total   *big.Int // with the increment
+	shares  []byte   // its nats.HeaderCounterSources
 }
 
 // needs is what must be known to decide a proposal.
@@ -79,7 +81,7 @@ const (
 // have to wait.
 func (c *Core) decide(d *draft, p *publishing) (decided bool) {
 	switch fires := p.firings != nil; {
-	case d.records > 0 && d.fires != fires:
+	case d.records > 0 && d.fires != fires, c.shieldsCopies(d, p):
 	case fires:
 		decided = c.decideFiring(d, p)
 	case p.coupling == Atomic:
@@ -199,7 +201,7 @@ func (c *Core) checkContent(d *draft, batch *additions, r *proposed) (receipt Re
 }
 
 func (c *Core) needsOf(r *proposed) (n needs) {
-	if len(r.id) > 0 {
+	if len(r.id) > 0 || r.copied {
 		n |= needsIDs
 	}
 	if r.LastSequence != nil || r.LastID != "" || c.discardsNew() || c.counts(r) || len(r.scheduler) > 0 {

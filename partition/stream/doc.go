@@ -11,6 +11,8 @@
 // meanwhile are decided together, and share the next append. Subject delete markers take the same path: the core proposes one for
 // each record that has lapsed in the index. So do atomic batches (coupling.go), counters (counters.go) and schedules (schedules.go).
 //
+// A stream with a mirror or sources pulls their records (sourcing.go) with a Tail of each origin (tail.go).
+//
 // A share group's worker sends Reserve, reads the log, and sends Acquire with the bounds of the batches that it found. Its queue needs
 // no index, and the index is built only when another request or queue needs it; see unindexed.go.
 //
@@ -21,6 +23,7 @@
 //   - A marker is appended only to a log in which its subject has nothing but the lapsed record.
 //   - An atomic batch is in one append, or in none.
 //   - A schedule's message is decided only on an index that has every earlier one.
+//   - A source's record is decided only on an index that has every earlier copy.
 //   - A request that promises durability completes only with a save that began after it, and that was not fenced.
 //   - An acknowledgement and the removal that it causes are in one save, and the log start moves only past saved removals.
 //   - An unused queue has no timer except for its deletion, and soon adds no cost per record.

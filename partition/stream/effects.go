@@ -19,6 +19,7 @@ type Effects struct {
 	Read    *Fetch        // a fetch of records that the index has already
 	Skip    record.Offset // move the end of an empty log there, or fail with fault.ConditionFailed; 0: none
 	Appends []Append
+	Keep    *Append       // its batches keep their offsets; it fails unless the stream is still a mirror
 	Trim    record.Offset // delete the records before it; 0: none
 	Buries  []Bury
 	Drops   []Drop
@@ -28,6 +29,9 @@ type Effects struct {
 
 	Republished  []nats.Message // for core subscribers, in order
 	BadSchedules []BadSchedule
+
+	ReadOrigins  []ReadOrigin
+	CopyWarnings []string // about the mirror or the sources, for the log
 
 	Wake time.Time // when the core wants a Tick; zero: never
 	Idle bool      // the incarnation may end, and nothing is lost or late

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -50,10 +51,11 @@ func (c *Core) onLoaded(in Loaded) {
 	default:
 		c.again = retry{}
 		c.see(in.View)
-		if err := c.saver.sort(in.Rows); err != nil {
+		if err := cmp.Or(c.saver.sort(in.Rows), c.positions.restore(in.Rows)); err != nil {
 			c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
 			return
 		}
+		c.checkPositions()
 		if err := c.restoreQueues(queue.StoredUnindexed); err != nil {
 			c.stop(err)
 		}
@@ -103,9 +105,12 @@ func (c *Core) follow() {
 		return
 	}
 	c.missUnseen()
+	if c.view.LogStart > max(c.index.End(), c.positions.through) {
+		c.doubtPositions()
+	}
 	c.index.Trim(c.view.LogStart)
 	usesCache := !c.rules().AllowSchedules // see schedules.go
-	for n := 0; usesCache && !c.serving && !c.fetching && c.index.End() < c.goal && c.index.Load(c.wall); n++ {
+	for n := 0; usesCache && !c.serving && !c.fetching && c.index.End() < c.goal && c.foldMaySkipBlock() && c.index.Load(c.wall); n++ {
 		if n == blocksAtOnce {
 			c.wakeAt(c.now)
 			return
@@ -158,6 +163,7 @@ func (c *Core) open() {
 	c.applyLimits() // so that the queues count what has expired while no incarnation ran
 	c.serving = true
 	c.dropDueRows()
+	c.recoverPositions()
 	c.beginRetention()
 }
 
@@ -209,6 +215,7 @@ func (c *Core) add(batches [][]byte) error {
 		if b.BaseOffset() > end || !b.Control() && record.Offset(b.Count()) <= b.LastOffset()-b.BaseOffset() {
 			c.wholeAt = c.view.LastStable
 		}
+		c.foldBatch(end, b)
 		c.index.Advance(b.LastOffset() + 1)
 		end = c.index.End()
 	})
@@ -216,6 +223,7 @@ func (c *Core) add(batches [][]byte) error {
 
 // addRecord gives the next stable record to the index, and to the features that need more of it than the index keeps.
 func (c *Core) addRecord(r *record.Record) {
+	c.foldCopy(r)
 	rules := c.rules()
 	counts, republishes := c.serving && rules.AllowCounter, c.serving && rules.Republish != nil && !c.settings.Mirrored
 	if !counts && !republishes && !rules.AllowSchedules || r.Offset < c.index.End() {
@@ -225,7 +233,7 @@ func (c *Core) addRecord(r *record.Record) {
 	subject, previous := c.subjectOf(r), uint64(0)
 	if records, last := c.index.Subject(subject); records > 0 {
 		previous = sequence(last)
-		delete(c.totals, last)
+		delete(c.totals.at, last)
 	}
 	c.index.Add(c.wall, r)
 	if counts {

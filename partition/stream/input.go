@@ -18,6 +18,7 @@ type Settings struct {
 	Prefix        string         // the part of subjects that keys omit: config.Topic.SubjectPrefix
 	Limits        index.Limits   // what the stream keeps
 	MaxBatchBytes int            // max.message.bytes
+	Compacted     bool           // the log drops a record for a newer one of its key
 	MaxSubjects   int            // that fit into the node's memory; 0: any number
 
 	// Shortage is set while the node is nearly out of memory. It is the error for a new queue, and for a new message id once the
@@ -60,6 +61,9 @@ type View struct {
 	End        record.Offset // of the log, including uncommitted records
 
 	HighWatermark record.Offset
+
+	Term      record.Epoch
+	TermStart record.Offset // the end of the log that earlier terms have left
 }
 
 // Input is one thing that happened: a request, a completion, or time passing.

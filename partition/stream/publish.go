@@ -46,7 +46,8 @@ type publishing struct {
 	req       ReqID
 	coupling  Coupling
 	markers   bool
-	firings   []firing // of a round of schedules, one for each proposal
+	firings   []firing   // of a round of schedules, one for each proposal
+	copies    *copyRound // whose records the proposals are
 	view      View
 	proposals []Proposal
 	receipts  []Receipt
@@ -64,6 +65,7 @@ type flight struct {
 	token      uint64
 	guarded    bool // it was decided on a log that ends at base, and fails at any other log end
 	fires      bool // its records are those of schedules
+	copies     bool // it has records of a source
 	records    int
 	base       record.Offset
 	landed     bool
@@ -195,7 +197,7 @@ func (c *Core) abandon(p *publishing, err error) {
 // conclude makes a receipt final.
 func (c *Core) conclude(p *publishing, i int) {
 	switch verdict := p.receipts[i].Verdict; {
-	case p.markers, p.firings != nil: // no client has published them
+	case p.markers, p.firings != nil, p.copies != nil && verdict != Stored: // no client has published them
 	case verdict == Stored:
 		c.out.Counts.Stored++
 	case verdict == Duplicate:
@@ -214,6 +216,8 @@ func (c *Core) conclude(p *publishing, i int) {
 		c.onMarked(p.receipts)
 	case p.firings != nil:
 		c.onFired(p)
+	case p.copies != nil:
+		c.onCopied(p)
 	default:
 		c.reply(p.req, Published{Receipts: p.receipts})
 	}
@@ -292,7 +296,7 @@ func (c *Core) decideAgain(f *flight, err error) {
 // failFlight fails the proposals that waited for a flight that was rejected, or whose outcome is unknown.
 func (c *Core) failFlight(f *flight, err error) {
 	c.pub.forget(f)
-	if (len(f.ids) > 0 || f.fires) && !refusedForSure(err) {
+	if (len(f.ids) > 0 || f.fires || f.copies) && !refusedForSure(err) {
 		c.pub.bounded, c.pub.doubt = false, max(c.pub.doubt, f.token)
 	}
 	for _, r := range f.dependents {

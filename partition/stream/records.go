@@ -24,7 +24,7 @@ func (c *Core) describe(req ReqID, q Describe) error {
 	t := c.index.Totals()
 	d := Description{
 		Records: t.Records, Bytes: t.Bytes, First: t.First, End: t.End, FirstTime: t.FirstTime, LastTime: t.LastTime,
-		Subjects: t.Subjects, Queues: len(c.names),
+		Subjects: t.Subjects, Queues: len(c.names), Sources: c.describeSources(),
 	}
 	if q.Subjects != "" {
 		filter, err := filterOf(q.Subjects)
@@ -145,6 +145,8 @@ func (c *Core) checkRemove(req ReqID, r CheckRemove) error {
 	}
 	if c.rules().AllowSchedules {
 		c.saveScheduleChange(r.Offset)
+		c.replySaved(req, Done{})
+	} else if c.rules().HasSources() { // the record may be all that tells a source's position
 		c.replySaved(req, Done{})
 	} else {
 		c.reply(req, Done{})

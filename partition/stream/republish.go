@@ -25,15 +25,19 @@ func (c *Core) compileMappings() {
 	}
 }
 
+func (c *Core) random() *rand.Rand {
+	if c.mappings.random == nil {
+		c.mappings.random = rand.New(rand.NewPCG(uint64(c.wall.UnixNano()), 0))
+	}
+	return c.mappings.random
+}
+
 // mapSubject returns the result of a mapping, if it applies and is a subject that clients can be sent and may publish to.
 func (c *Core) mapSubject(m *mapping.Mapping, subject string) (string, bool) {
 	if m == nil {
 		return "", false
 	}
-	if c.mappings.random == nil {
-		c.mappings.random = rand.New(rand.NewPCG(uint64(c.wall.UnixNano()), 0))
-	}
-	mapped, ok := m.Map(subject, c.mappings.random.IntN)
+	mapped, ok := m.Map(subject, c.random().IntN)
 	return mapped, ok && nats.ValidSubject(mapped) && len(mapped) <= nats.MaxLineBytes && !nats.IsAdvisory([]byte(mapped))
 }
 

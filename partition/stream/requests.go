@@ -81,6 +81,8 @@ type Description struct {
 	Removed  []record.Offset
 
 	Followers []Follower `json:",omitempty"` // the broker adds them; none from a leader of 0.3.0
+
+	Sources []SourceStatus `json:",omitempty"` // or the mirror
 }
 
 // Follower is a partition.Follower, by its node.

@@ -69,6 +69,7 @@ func (s *saver) sort(rows []state.StateRow) error {
 			if err := s.loadDue(row); err != nil {
 				return err
 			}
+		case bytes.HasPrefix(row.Key, []byte{keySource}): // for positions.restore
 		case named && len(name) > 1 && name[0] == keyQueue:
 			s.loaded[string(name[1:])] = append(s.loaded[string(name[1:])], state.StateRow{Key: key, Value: row.Value})
 		default:
@@ -175,10 +176,12 @@ func (c *Core) save() {
 	case c.serving && c.index.Unsaved():
 		s.at = earlier(s.at, c.now.Add(indexGathers))
 	}
+	s.at = earlier(s.at, c.positionsDue())
 	if s.inFlight != nil || s.at.IsZero() || !c.due(s.at) || !c.due(s.again.at) {
 		return
 	}
 	c.gatherQueues()
+	c.gatherPositions()
 	s.sequence++
 	s.inFlight = &saving{rows: s.rows, waiting: s.waiting}
 	if c.serving {
@@ -196,7 +199,7 @@ func (c *Core) onSaved(err error) {
 	s.inFlight = nil
 	switch fault.CodeOf(err) {
 	case fault.None:
-		s.again = retry{}
+		s.again, c.positions.saved = retry{}, c.positions.saving
 		c.out.Replies = append(c.out.Replies, f.waiting...)
 		c.trimmer.saved(f.keep, f.purged)
 		return

@@ -134,6 +134,8 @@ func (c *Core) handle(w *waiter) error {
 		return c.describe(w.Req, r)
 	case Find:
 		return c.find(w.Req, r)
+	case Tail:
+		return c.onTail(w, r)
 	case Purge:
 		return c.purge(w.Req, r)
 	case Remove:

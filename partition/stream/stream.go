@@ -55,6 +55,10 @@ type Core struct {
 	totals     totals
 	scheduling scheduling
 
+	sourcing  sourcing
+	positions positions
+	tails     []*tail // of the streams that copy this one
+
 	queues        map[string]*slot
 	names         []string // of the queues, ascending
 	all, live     routes   // to all queues, and to those that are not dormant
@@ -77,7 +81,7 @@ func New(cfg Config) *Core {
 	c := &Core{
 		name: cfg.Name, topic: cfg.Topic, cache: cfg.Cache, loadZone: cfg.Zone, settings: cfg.Settings,
 		queues: map[string]*slot{}, takers: map[ReqID]*taker{}, deadLetterWrites: map[uint64]deadLetterWrite{},
-		pub: publisher{ids: map[string]idPlace{}}, totals: totals{},
+		pub: publisher{ids: map[string]idPlace{}}, positions: positions{byID: map[string]*position{}, byTag: map[string]*position{}},
 	}
 	c.compileMappings()
 	return c
@@ -146,6 +150,10 @@ func (c *Core) accept(in Input) {
 		c.onFetched(in)
 	case Read:
 		c.onRead(in)
+	case OriginRead:
+		c.onOriginRead(in)
+	case Kept:
+		c.onKept(in.Err)
 	case Skipped:
 		c.onSkipped(in.Err)
 	case Watched:
@@ -173,7 +181,9 @@ func (c *Core) advance() {
 	if !c.paused {
 		c.mark()
 		c.fireSchedules()
+		c.copySources()
 		c.serve()
+		c.serveTails()
 	}
 	c.publish()
 	c.read()
@@ -227,6 +237,7 @@ func (c *Core) see(v View) {
 	if !v.Leads {
 		return
 	}
+	c.view.Term, c.view.TermStart = v.Term, v.TermStart
 	grown := v.HighWatermark > c.view.HighWatermark || v.LastStable > c.view.LastStable
 	if v.LastStable > c.view.LastStable || v.LastStable == c.view.LastStable && v.Open && !c.view.Open {
 		c.view.LastStable, c.view.Open, c.stableSince = v.LastStable, v.Open, c.now

@@ -43,6 +43,8 @@ type world struct {
 	refusal error // of all saves
 
 	appends, saves int
+
+	copying func(*life, Effects) // carries out the effects of a mirror or of sources
 }
 
 // defect is a fault of the world that a checker must find.
@@ -241,6 +243,9 @@ func (w *world) step(l *life) {
 }
 
 func (w *world) act(l *life, e Effects) {
+	if w.copying != nil {
+		w.copying(l, e)
+	}
 	for _, a := range e.Appends {
 		w.appends++
 		if w.arrives.Before(w.now) || w.defect == "appends overtake" {

@@ -98,7 +98,7 @@ func simulationSuites(z *sizes) []step {
 			args: []string{first, "-tier-seeds=" + z.count("TIER_SEEDS", 500, 10_000)},
 		}),
 		suite("sim/streams", 5, natsAPI, nil, goTest{
-			packages: "./partition/queue ./partition/stream", run: "^Test(Share|Publishing)?Seeds$",
+			packages: "./partition/queue ./partition/stream", run: "^Test(Share|Publishing|Copying)?Seeds$",
 			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
 		}),
 		suite("sim/groups", 15, "partition/machine/group/... partition/assign", nil, goTest{
@@ -328,9 +328,9 @@ func protocolSuites(z *sizes) []step {
 			packages: "./tests/nats", run: "^TestSuite$", flags: []string{"-parallel=" + strconv.Itoa(3*runtime.NumCPU())},
 			args: []string{"-suite", "-data-in=" + memoryFolder()},
 		}),
-		suite("nats/suite-three", 80, natsAPI+"tests/nats", nil, goTest{
-			packages: "./tests/nats", run: "^TestSuite$//^Test(Consumer(Overflow|Pinned|Unpin|Prioritized)|KeyValueRePublish|.*Schedule.*)$",
-			args: []string{"-suite", "-suite-nodes=3"},
+		suite("nats/suite-three", 110, natsAPI+"tests/nats", nil, goTest{
+			packages: "./tests/nats", args: []string{"-suite", "-suite-nodes=3"},
+			run: "^TestSuite$//^Test(Consumer(Overflow|Pinned|Unpin|Prioritized)|KeyValueRePublish|.*(Schedule|Mirror|Source).*)$",
 		}),
 	}
 }

@@ -22,6 +22,7 @@ var formatGates = map[string]func(*placement.Table) error{
 	"cluster/internal/workerapps optionsVersion 2":              meta.KnowWaitingMessages,
 	"partition/queue missedRowVersion 3":                        meta.KnowLosses,
 	"partition/stream dueVersion 1":                             meta.KnowPublishing,
+	"partition/stream positionVersion 1":                        meta.KnowPublishing,
 	"proto/disk/v1 MetadataCommandVersion 21":                   meta.KnowMirrors,
 	"proto/disk/v1 MetadataSnapshotVersion 17":                  meta.KnowMirrors,
 	"state/objectstore/encrypted formatVersion 1":               meta.KnowEncryption,

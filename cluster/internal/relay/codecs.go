@@ -72,7 +72,8 @@ func Codecs(now func() time.Time) []actors.Codec {
 		plain.Large(plain.Message[responses[app.Report]](173, now)),
 		plain.Message[drawApp](174, now),
 		plain.Message[drawing](175, now),
-	}, transactionCodecs(now), streamCodecs(now), rowCodecs(now), shareCodecs(now), protobufCodecs(now), mirrorCodecs(now))
+	}, transactionCodecs(now), streamCodecs(now), rowCodecs(now), shareCodecs(now), protobufCodecs(now), mirrorCodecs(now),
+		tailCodecs(now))
 }
 
 func transactionCodecs(now func() time.Time) []actors.Codec {

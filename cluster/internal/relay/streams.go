@@ -31,6 +31,8 @@ func serveStream(p broker.Inner, at broker.At, request any, respond func(any)) {
 		p.DescribeStream(at, r, either[stream.Description](respond))
 	case stream.Find:
 		p.FindRecords(at, r, either[broker.FoundRecords](respond))
+	case stream.Tail:
+		p.Tail(at, r, either[stream.Tailed](respond))
 	case stream.Purge:
 		p.PurgeStream(at, r, either[stream.Removed](respond))
 	case stream.Remove:

@@ -77,6 +77,7 @@ type Host struct {
 	caches       caches
 	missed       missedBoard
 	events       eventRelay
+	originReads  atomic.Int64 // in flight, with records
 }
 
 // New registers the actor kinds.

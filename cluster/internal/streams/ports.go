@@ -44,7 +44,10 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 			}
 			rows.load(deadline, done)
 		},
-		Save: rows.save,
+		Save: rows.save, Keep: log.keep, ReadOrigin: (&originReader{h: h, target: p}).read,
+		CopyWarning: func(why string) {
+			h.c.Logger.Warn("stream's mirror or source needs attention", "topic", p.Topic().Name, "err", why)
+		},
 		Bury: func(b stream.Bury, deadline time.Time, done func(error)) {
 			(&deadLetterWriter{c: &h.c, from: p, bury: b, deadline: deadline, done: done}).begin()
 		},
@@ -86,6 +89,7 @@ func (h *Host) settingsOf(t *placement.Topic, p record.Partition) stream.Setting
 		Name:   streamName(t.Name),
 		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
 		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs, Mirrored: t.Mirrored(), FirstCopied: t.FirstCopied(p),
+		Compacted: c.Compact,
 	}
 	s.Limits.Markers = s.Limits.Markers && !s.Mirrored // those of the other cluster are copied
 	return s
@@ -109,7 +113,7 @@ func (l partitionLog) view() stream.View {
 	}
 	return stream.View{
 		Leads: v.Leader && v.Ready && v.Epoch == l.term, LogStart: v.Earliest(), LastStable: v.LastStable, End: v.LogEnd,
-		Open: v.LastStable < v.HighWatermark, HighWatermark: v.HighWatermark,
+		Open: v.LastStable < v.HighWatermark, HighWatermark: v.HighWatermark, Term: l.term, TermStart: broker.EndOfTerm(v, l.term-1),
 	}
 }
 
@@ -161,7 +165,7 @@ func (l partitionLog) trim(to record.Offset, deadline time.Time, done func(error
 }
 
 func (l partitionLog) checkWritable() error {
-	if t, ok := l.broker.Table().TopicByID(l.p.Partition().Topic); ok {
+	if t, ok := l.broker.Table().TopicByID(l.p.Partition().Topic); ok && t.Mirrored() {
 		return broker.CheckWritable(t, l.p.View())
 	}
 	return nil // its replica is stopping

@@ -29,7 +29,7 @@ type Problem struct {
 	Remedy string `json:"remedy"`
 }
 
-// Problems lists those of the streams that this node leads. It waits for the streams with schedules until ctx ends.
+// Problems lists those of the streams that this node leads. It waits for the streams with schedules or origins until ctx ends.
 func (h *Host) Problems(ctx context.Context) (all []Problem) {
 	var checks []<-chan []Problem
 	for p := range h.c.Replicas().All() {
@@ -44,6 +44,9 @@ func (h *Host) Problems(ctx context.Context) (all []Problem) {
 		all = slices.Concat(all, h.republishProblems(t), h.advisoryProblems(t))
 		if s := t.Config.Stream; s.AllowSchedules && !s.Sealed {
 			checks = append(checks, h.checkSchedules(p, term))
+		}
+		if len(t.Config.Stream.Origins()) > 0 {
+			checks = append(checks, h.checkOrigins(p, term))
 		}
 	}
 	for _, done := range checks {

@@ -16,8 +16,8 @@ import (
 // KnowPublishing rejects the stream settings of config.Stream.NeedsPublishing while a node has a build without them. Error:
 // fault.UnsupportedVersion.
 func KnowPublishing(t *placement.Table) error {
-	return know(t, versionOfTables, "streams have batches, counters, schedules, transforms, republishing, advisories and a first "+
-		"sequence when every node has a build that knows them")
+	return know(t, versionOfTables, "streams have batches, counters, schedules, transforms, republishing, advisories, a first "+
+		"sequence, a mirror and sources when every node has a build that knows them")
 }
 
 // checkPublishing checks the settings that a topic is about to have.

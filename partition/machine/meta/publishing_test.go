@@ -25,7 +25,7 @@ func TestPublishingWaitsForAllNodes(t *testing.T) {
 	for settings, isNew := range map[string]bool{
 		`"allow_atomic":true`: true, `"allow_batched":true`: true, `"allow_counter":true`: true, `"first_sequence":2`: true,
 		`"allow_schedules":true,"allow_rollup":true`: true, `"transform":{"destination":"t.>"}`: true,
-		`"republish":{"destination":"r.>"}`: true, `"allow_rollup":true`: false,
+		`"republish":{"destination":"r.>"}`: true, `"sources":[{"name":"o"}]`: true, `"allow_rollup":true`: false,
 	} {
 		alter := func(table *placement.Table) (Command, error) {
 			value := `{"subjects":["s.>"],` + settings + `}`

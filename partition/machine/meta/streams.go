@@ -23,6 +23,9 @@ func checkStream(t *placement.Table, topic string, partitions int, before, after
 		return fault.New(fault.InvalidConfig, "the keys of topic %s leave out the prefix %q, which cannot become %q", topic,
 			before.Prefix, after.Prefix).WithHint("keep the prefix: subjects need not begin with it")
 	}
+	if err := checkSources(t, topic, before, after); err != nil {
+		return err
+	}
 	if err := checkRepublishing(t, topic, after); err != nil {
 		return err
 	}

@@ -81,6 +81,9 @@ func (x *Index) Load(now time.Time) bool {
 	return x.err == nil
 }
 
+// LoadEnd is the End that a Load would lead to.
+func (x *Index) LoadEnd() record.Offset { return x.end - x.end%blockOffsets + blockOffsets }
+
 func (x *Index) replay(nowMs int64, base record.Offset, facts *facts) {
 	rest := facts.list[facts.from(int(x.end-base)):]
 	for _, f := range rest {

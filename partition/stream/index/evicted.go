@@ -69,3 +69,6 @@ func (x *Index) TrackBounds() {
 	c := &x.saved
 	c.unsaved = c.unsaved || c.hasGaps || c.first < x.first
 }
+
+// EvictedEnd is an offset before which the log start is, and every record that this index has evicted.
+func (x *Index) EvictedEnd() record.Offset { return x.evictions.end }

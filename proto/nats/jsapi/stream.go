@@ -44,11 +44,12 @@ type StreamConfig struct {
 	AllowAtomicPublish bool              `json:"allow_atomic,omitempty"`
 	AllowBatchPublish  bool              `json:"allow_batched,omitempty"`
 
+	Mirror  *StreamSource   `json:"mirror,omitempty"`
+	Sources []*StreamSource `json:"sources,omitempty"`
+
 	// Unsupported features. They are parsed only to be rejected.
-	Mirror    map[string]any `json:"mirror,omitempty"`
-	Sources   []any          `json:"sources,omitempty"`
-	Placement *Placement     `json:"placement,omitempty"`
-	Template  string         `json:"template_owner,omitempty"`
+	Placement *Placement `json:"placement,omitempty"`
+	Template  string     `json:"template_owner,omitempty"`
 }
 
 // SubjectTransform rewrites the subjects of messages before they are stored.
@@ -83,6 +84,10 @@ type StreamInfo struct {
 	Cluster   *ClusterInfo `json:"cluster,omitempty"`
 	Created   time.Time    `json:"created"`
 	TimeStamp time.Time    `json:"ts"` // of the response
+
+	Mirror     *StreamSourceInfo   `json:"mirror,omitempty"`
+	Sources    []*StreamSourceInfo `json:"sources,omitempty"`
+	Alternates []StreamAlternate   `json:"alternates,omitempty"`
 }
 
 // StreamState is what a stream holds. Sequences begin at 1.

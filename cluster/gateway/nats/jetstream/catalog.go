@@ -124,7 +124,8 @@ func nodeName(id record.MemberID) string { return "millstream-" + strconv.Itoa(i
 // revealed to a client before authorize or visible has allowed it.
 type catalog struct {
 	version uint64
-	byName  map[string]*streamView // for a topic with several partitions, the name without a partition
+	byName  map[string]*streamView   // for a topic with several partitions, the name without a partition
+	mirrors map[string][]*streamView // by the name of their origin
 
 	subjects  func() *matcher // built for the first publish
 	storesOwn bool            // a stream stores subjects that start with ownPrefix
@@ -144,7 +145,7 @@ func (s *Service) current() *catalog {
 	} else if old.version == version {
 		return old
 	}
-	c := &catalog{version: version, byName: make(map[string]*streamView, len(old.byName))}
+	c := &catalog{version: version, byName: make(map[string]*streamView, len(old.byName)), mirrors: map[string][]*streamView{}}
 	for _, t := range s.unguarded.Topics(caller.Local("nats")) {
 		if t.Internal {
 			continue
@@ -158,6 +159,9 @@ func (s *Service) current() *catalog {
 			}
 		}
 		c.byName[st.name] = st
+		if m := st.config.Mirror; m != nil {
+			c.mirrors[m.Name] = append(c.mirrors[m.Name], st)
+		}
 		c.storesOwn = c.storesOwn || slices.ContainsFunc(st.config.Subjects, func(s string) bool { return nats.Overlap(s, ownPrefix+">") })
 	}
 	c.subjects = sync.OnceValue(func() *matcher { return newMatcher(c.byName) })

@@ -98,7 +98,11 @@ func consumerDefaults(c *js.ConsumerConfig, limits js.StreamConsumerLimits) {
 	// it.
 	c.MaxAckPending = max(c.MaxAckPending, -1)
 	if c.AckPolicy != js.AckNonePolicy {
-		c.AckWait = cmp.Or(c.AckWait, queue.DefaultAckWait)
+		if c.AckPolicy == js.AckFlowControlPolicy {
+			c.FlowControl, c.IdleHeartbeat = true, time.Second
+		} else {
+			c.AckWait = cmp.Or(c.AckWait, queue.DefaultAckWait)
+		}
 		c.MaxAckPending = cmp.Or(c.MaxAckPending, max(limits.MaxAckPending, -1), queue.DefaultMaxOut)
 	}
 	if len(c.BackOff) > 0 {
@@ -123,7 +127,6 @@ func checkConsumer(c *js.ConsumerConfig, st *streamView) error {
 			400, 10134, "consumer config replicas must match interest retention stream's replicas"},
 		{len(c.BackOff) > 0 && slices.Min(c.BackOff) < 0, 400, 10184, "consumer backoff needs to be positive"},
 		{c.AckWait < 0, 400, 10183, "consumer ack wait needs to be positive"},
-		{!slices.Contains(ackPolicies, c.AckPolicy), 400, 10181, "consumer ack policy invalid: flow_control is not supported by Millstream"},
 		{c.MaxDeliver != -1 && len(c.BackOff) > c.MaxDeliver, 400, 10116, "max deliver is required to be > length of backoff values"},
 		{len(c.Description) > maxConsumerDescriptionBytes, 400, 10107, "consumer description is too long, maximum allowed is 4096"},
 		{limits.MaxAckPending > 0 && c.MaxAckPending > limits.MaxAckPending,
@@ -136,7 +139,7 @@ func checkConsumer(c *js.ConsumerConfig, st *streamView) error {
 	}); err != nil {
 		return err
 	}
-	return cmp.Or(checkDelivery(c, st), checkConsumerFilters(c), checkStart(c), checkPriority(c))
+	return cmp.Or(flowAckRules(c), checkDelivery(c, st), checkConsumerFilters(c), checkStart(c), checkPriority(c))
 }
 
 // checkDelivery has the rules of push and of pull consumers.

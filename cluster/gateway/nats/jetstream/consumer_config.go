@@ -45,6 +45,7 @@ type consumerSettings struct {
 	DeliverGroup   string        `json:"deliver_group,omitempty"`
 	Heartbeat      time.Duration `json:"idle_heartbeat,omitempty"`
 	FlowControl    bool          `json:"flow_control,omitempty"`
+	FlowAcks       bool          `json:"flow_acks,omitempty"` // the ack policy flow_control; the queue has queue.AckEach
 	RateLimit      uint64        `json:"rate_limit_bps,omitempty"`
 	InboxOf        string        `json:"inbox_of,omitempty"` // with authentication, the only user whose connections get what it pushes
 }
@@ -136,6 +137,9 @@ func queueConfigFor(c *js.ConsumerConfig, inboxOf string) queue.Config {
 	if c.PauseUntil != nil {
 		q.PausedUntil = c.PauseUntil.UTC()
 	}
+	if c.AckPolicy == js.AckFlowControlPolicy {
+		q.Acks, s.FlowAcks = queue.AckEach, true
+	}
 	if q.Acks == queue.AckNone {
 		s.AckWait, s.MaxAckPending = c.AckWait, c.MaxAckPending
 	}
@@ -168,6 +172,9 @@ func (c *consumer) config() js.ConsumerConfig {
 		Metadata: maps.Clone(c.Metadata), DeliverSubject: c.DeliverSubject, DeliverGroup: c.DeliverGroup,
 		FlowControl: c.FlowControl, IdleHeartbeat: c.Heartbeat,
 		PriorityPolicy: c.PriorityPolicy, PriorityGroups: c.PriorityGroups, PinnedTTL: c.PinnedTTL,
+	}
+	if c.FlowAcks {
+		out.AckPolicy, out.AckWait = js.AckFlowControlPolicy, 0
 	}
 	if !c.Ephemeral {
 		out.Durable = c.name

@@ -51,7 +51,7 @@ func TestConsumerRefusals(t *testing.T) {
 	for body, want := range map[string]int{
 		`{"name":"a b"}`:                                       10052,
 		`{"num_replicas":2}`:                                   10126,
-		`{"ack_policy":"flow_control"}`:                        10181,
+		`{"ack_policy":"flow_control"}`:                        10218,
 		`{"max_deliver":1,"backoff":[1,2]}`:                    10116,
 		`{"deliver_subject":"to.*"}`:                           10079,
 		`{"deliver_subject":"$JS.API.INFO"}`:                   10112,

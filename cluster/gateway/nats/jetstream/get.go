@@ -113,13 +113,14 @@ func (s *Service) getMessage(r *request, name string) (any, error) {
 // directGet serves DIRECT.GET; target is a stream, optionally followed by a subject whose newest message is wanted. The responses
 // are the messages themselves, or a status.
 func (s *Service) directGet(r *request, target string) {
-	name, subject, _ := strings.Cut(target, ".")
+	asked, subject, _ := strings.Cut(target, ".")
+	name := s.directTarget(r.who, asked)
 	if err := s.authorize(r.who, access.Read, name); err != nil {
 		r.send(nats.Message{Header: statusOf(err).header()})
 		return
 	}
 	st, err := s.lookup(name)
-	if err != nil || !st.client.AllowDirect {
+	if err != nil || !st.client.AllowDirect && name == asked {
 		r.send(nats.Message{Header: noResponders})
 		return
 	}

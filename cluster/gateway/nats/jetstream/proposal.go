@@ -144,7 +144,7 @@ func (p *proposal) applyHeader(st *streamView, h record.Header) *apiError {
 		return checkRollup(st, h.Value)
 	case nats.HeaderTTL:
 		return checkTTL(st, string(h.Value))
-	case "Nats-Stream-Source":
+	case nats.HeaderStreamSource:
 		return errSourceHeader
 	}
 	return nil

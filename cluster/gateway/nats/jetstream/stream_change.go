@@ -31,7 +31,7 @@ type created struct {
 // createStream creates a topic, or binds subjects to one that has none. Creating a stream that exists with the same settings is
 // not an error.
 func (s *Service) createStream(r *request, name string) (any, error) {
-	w, err := readWanted(r, name)
+	w, err := s.readWanted(r, name)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (w *wanted) describes(st *streamView) bool {
 
 // updateStream changes a stream. It binds as createStream does, since clients that create or update try this first.
 func (s *Service) updateStream(r *request, name string) (any, error) {
-	w, err := readWanted(r, name)
+	w, err := s.readWanted(r, name)
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +113,9 @@ func (s *Service) updateStream(r *request, name string) (any, error) {
 		return nil, err
 	}
 	if err := w.settleFor(st); err != nil {
+		return nil, err
+	}
+	if err := w.checkMirrorKept(st); err != nil {
 		return nil, err
 	}
 	if why := w.forbiddenChange(st.settings()); why != "" && st.bound() {

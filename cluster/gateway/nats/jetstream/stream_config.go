@@ -35,11 +35,13 @@ const (
 type wanted struct {
 	js.StreamConfig
 	Pedantic bool `json:"pedantic"` // reject settings that would be adjusted
+
+	copied []string // filters for the subjects that a mirror or sources bring, before the stream's own transform
 }
 
 // readWanted parses the settings that a request wants for the stream in its subject. An unknown field is rejected, because it may
 // request a feature that would silently not work.
-func readWanted(r *request, name string) (*wanted, error) {
+func (s *Service) readWanted(r *request, name string) (*wanted, error) {
 	w := new(wanted)
 	in := json.NewDecoder(bytes.NewReader(r.body))
 	in.DisallowUnknownFields()
@@ -51,7 +53,7 @@ func readWanted(r *request, name string) (*wanted, error) {
 	case strings.ContainsAny(name, `\/`):
 		return nil, errPathSeparators
 	}
-	return w, nil
+	return w, s.readOrigins(r, w)
 }
 
 // settle fills in the defaults, and rejects what JetStream rejects and what the engine lacks.
@@ -65,7 +67,7 @@ func (w *wanted) settle() error {
 	if w.Replicas < 0 {
 		return errNegativeReplicas
 	}
-	if len(w.Subjects) == 0 {
+	if len(w.Subjects) == 0 && !w.copies() {
 		w.Subjects = []string{w.Name}
 	}
 	if why := cmp.Or(w.contradiction(), w.badMarkers(), w.badSubjects()); why != "" {
@@ -88,10 +90,6 @@ func (w *wanted) settle() error {
 // missingFeature names the first setting that needs a feature that the engine lacks.
 func (w *wanted) missingFeature() string {
 	switch {
-	case w.Mirror != nil:
-		return "mirror"
-	case len(w.Sources) > 0:
-		return "sources"
 	case w.Placement != nil && (w.Placement.Cluster != "" || len(w.Placement.Tags) > 0):
 		return "placement"
 	case w.Template != "":
@@ -113,7 +111,7 @@ func (w *wanted) settleLimits() error {
 			return errPedantic.withText("pedantic mode: %s must be set to -1", l.name)
 		}
 	}
-	if w.Duplicates != 0 {
+	if w.Duplicates != 0 || w.copies() {
 		return nil
 	}
 	w.Duplicates = defaultDuplicates
@@ -141,7 +139,7 @@ func (w *wanted) contradiction() string {
 		return "duplicates window can not be negative"
 	case w.MaxAge != 0 && w.Duplicates > w.MaxAge:
 		return "duplicates window can not be larger then max age"
-	case w.Duplicates < minAge:
+	case w.Duplicates != 0 && w.Duplicates < minAge:
 		return "duplicates window needs to be >= 100ms"
 	case w.DenyPurge && w.AllowRollup:
 		return "roll-ups require the purge permission"

@@ -96,13 +96,14 @@ func (w *wanted) withFeatures(s *config.Stream) *config.Stream {
 	if w.FirstSeq > 1 {
 		s.FirstSequence = w.FirstSeq
 	}
-	return s
+	return w.withOrigins(s)
 }
 
 // showFeatures is the reverse of withFeatures.
 func showFeatures(out *js.StreamConfig, s *config.Stream) {
 	out.AllowAtomicPublish, out.AllowBatchPublish, out.AllowMsgCounter = s.AllowAtomic, s.AllowBatched, s.AllowCounter
 	out.AllowMsgSchedules, out.FirstSeq = s.AllowSchedules, max(out.FirstSeq, s.FirstSequence)
+	showOrigins(out, s)
 	if t := s.Transform; t != nil {
 		out.SubjectTransform = &js.SubjectTransform{Source: t.Source, Destination: t.Destination}
 	}
@@ -122,7 +123,9 @@ func storedSubjects(subjects []string, transform *config.Mapping) []string {
 }
 
 // prefix returns the part of subjects that the keys of a new stream omit.
-func (w *wanted) prefix() string { return nats.Prefix(storedSubjects(w.Subjects, w.transform())) }
+func (w *wanted) prefix() string {
+	return nats.Prefix(storedSubjects(slices.Concat(w.Subjects, w.copied), w.transform()))
+}
 
 // checkFirstSequence rejects a first sequence for a log that has begun elsewhere.
 func (w *wanted) checkFirstSequence(st *streamView) error {

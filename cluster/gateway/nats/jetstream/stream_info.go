@@ -53,10 +53,10 @@ func (s *Service) streamInfo(r *request, st *streamView, d *stream.Description) 
 	for _, c := range d.Counts {
 		state.Subjects[c.Subject] = uint64(c.Records)
 	}
-	return &js.StreamInfo{
+	return withOriginStates(&js.StreamInfo{
 		Config: st.settings(), Created: st.config.Created, State: state, Cluster: s.cluster(r.who, st, d.Followers),
-		TimeStamp: s.wall().UTC(),
-	}
+		TimeStamp: s.wall().UTC(), Alternates: s.alternates(r.who, st),
+	}, st, d.Sources)
 }
 
 // inspectStream serves STREAM.INFO.

@@ -73,7 +73,7 @@ func TestRefusedRequests(t *testing.T) {
 		{"STREAM.SNAPSHOT.S", `{}`, 10003, "STREAM.SNAPSHOT"}, {"STREAM.LEADER.STEPDOWN.S", ``, 10010, "cluster"}, {"INFOS", ``, 10003, "INFOS"},
 	}
 	for field, value := range map[string]string{
-		"mirror": `{"name":"S"}`, "sources": `[{"name":"S"}]`, "placement": `{"tags":["a"]}`, "template_owner": `"t"`,
+		"placement": `{"tags":["a"]}`, "template_owner": `"t"`,
 	} {
 		cases = append(cases, create(fmt.Sprintf("%q:%s", field, value), 10052, field+" is not supported"))
 	}

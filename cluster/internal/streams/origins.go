@@ -1,0 +1,133 @@
+package streams
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+
+	streamactor "github.com/millstream-io/millstream/actors/stream"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// maxOriginReads bounds the reads of records that the streams of a node have in flight, at up to stream.TailBytes each.
+const maxOriginReads = 64
+
+// originReader reads the origins of one incarnation of a stream.
+type originReader struct {
+	h        *Host
+	target   broker.LocalReplica
+	caughtUp atomic.Bool // the metadata is at least as new as that of the earlier incarnations
+}
+
+// read implements streamactor.Ports.ReadOrigin.
+func (o *originReader) read(r stream.ReadOrigin, deadline time.Time, done func(stream.OriginRead)) {
+	c := &o.h.c
+	if !o.caughtUp.Load() { // or it might copy into a promoted mirror, or return to a deleted origin
+		c.CatchUp(deadline, func(caughtUp bool) {
+			if !caughtUp {
+				done(stream.OriginRead{Err: fault.New(fault.LeaderNotAvailable, "this node cannot confirm that its metadata is current")})
+				return
+			}
+			o.caughtUp.Store(true)
+			o.read(r, deadline, done)
+		})
+		return
+	}
+	origin, number, err := o.find(&r.Source)
+	if err == nil && r.Tail.Limit > 0 {
+		err = c.Broker.CheckRoom(stream.TailBytes)
+	}
+	if err != nil {
+		done(stream.OriginRead{Err: err})
+		return
+	}
+	if origin.ID != r.Origin {
+		done(stream.OriginRead{Origin: origin.ID})
+		return
+	}
+	reads := int64(min(r.Tail.Limit, 1))
+	if o.h.originReads.Add(reads) > maxOriginReads && reads > 0 {
+		o.h.originReads.Add(-reads)
+		done(stream.OriginRead{Err: fault.New(fault.ThrottlingQuotaExceeded, "many streams of this node read their origins")})
+		return
+	}
+	at := broker.At{Who: caller.Local("stream-source"), Topic: origin.Name, TopicID: origin.ID, Partition: number, Deadline: deadline}
+	c.Cluster.Tail(at, r.Tail, func(a stream.Tailed, err error) {
+		o.h.originReads.Add(-reads)
+		done(stream.OriginRead{Origin: origin.ID, Tailed: a, Err: cmp.Or(o.authorize(&r.Source, origin.Name), err)})
+	})
+}
+
+// find returns the origin of a source. Whether it exists is revealed only if the owner may read it.
+func (o *originReader) find(source *config.StreamSource) (*placement.Topic, record.Partition, error) {
+	table := o.h.c.Table()
+	origin, number, name := meta.FindStream(table, source.Name)
+	if err := o.authorize(source, name); err != nil {
+		return nil, 0, err
+	}
+	if t := table.ByID[o.target.Partition().Topic]; t != nil && t.Config.Validation != nil {
+		return nil, 0, fault.New(fault.InvalidConfig, "topic %s validates schema ids, and copies would bypass that", t.Name).
+			WithHint("validate the origin instead")
+	}
+	if t := table.Topics[name]; origin == nil && t != nil && len(t.Partitions) > 1 {
+		return nil, 0, fault.New(fault.UnknownTopicOrPartition, "stream %s not found: topic %s has %d partitions", source.Name, name,
+			len(t.Partitions)).WithHint("name each of them as a source: %s~0 and so on", streamName(name))
+	}
+	if origin == nil {
+		return nil, 0, fault.New(fault.UnknownTopicOrPartition, "stream %s not found", source.Name).
+			WithHint("create it, or remove it from this stream's settings")
+	}
+	return origin, number, nil
+}
+
+func (o *originReader) authorize(source *config.StreamSource, topic string) error {
+	err := source.MayRead(topic, o.h.c.Owners.Allows)
+	if code := fault.CodeOf(err); code.Denied() || code == fault.AuthenticationFailed {
+		return fault.New(code, "permissions violation: user %q, who has added stream %s here, may not read it", source.Owner.Name, source.Name).
+			WithHint("grant Read on its topic and on any consumer's group, or update this stream as a user who has that")
+	}
+	return err
+}
+
+// keep implements streamactor.Ports.Keep. A client may write as soon as this node's table has no mirror, so no copy follows its record.
+func (l partitionLog) keep(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(error)) {
+	if t, ok := l.broker.Table().TopicByID(l.p.Partition().Topic); !ok || !t.Config.Stream.IsMirror() || t.Mirrored() {
+		done(fault.New(fault.PolicyViolation, "%s is no mirror any more", l.p.Name()))
+		return
+	}
+	m := partition.Append{
+		Acks: -1, Epoch: l.term, Frame: frame, ExpectEnd: expectEnd, Deadline: deadline,
+		Keep: true, KeepEpoch: math.MaxInt16, // the fence of a promotion is for mirrors of other clusters
+	}
+	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) { done(cmp.Or(err, a.Err)) })
+}
+
+// checkOrigins is checkSchedules for a mirror or sources.
+func (h *Host) checkOrigins(p broker.LocalReplica, term uint64) <-chan []Problem {
+	done, deadline, topic := make(chan []Problem, 1), h.c.Now().Add(flushTimeout), p.Topic().Name
+	ref, _ := h.activate(p, term)
+	ref.Ask(deadline, streamactor.Request{Body: stream.Describe{}, Deadline: deadline}, func(response any, _ error) {
+		d, _ := response.(stream.Description)
+		var problems []Problem
+		for _, s := range d.Sources {
+			if s.Problem != "" {
+				problems = append(problems, Problem{
+					topic, fmt.Sprintf("stream %s does not copy all messages: %s", topic, s.Problem),
+					"`nats stream info " + streamName(topic) + "` shows each origin; a loss is reported for a day",
+				})
+			}
+		}
+		done <- problems
+	})
+	return done
+}

@@ -1,0 +1,355 @@
+package stream
+
+// A stream with a mirror or sources pulls their records. Each source is a feed, which repeats three steps:
+//
+//	wait     a Tail without records, until the origin has one for it
+//	read     a Tail of up to TailBytes
+//	append   as one publish (copies.go), or for a mirror at the records' own offsets (mirror.go)
+//
+// The last two are a round. A stream has one round at a time, so its memory does not grow with its sources. A record that the stream
+// rejects stops its feed, which tries it again with backoff. positions.go explains why each record is copied once.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats/mapping"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	// tailWait is the period of an idle feed. It bounds how late the feed notices that its owner has lost a permission.
+	tailWait = 5 * time.Second
+
+	// shrunkFor is how long an origin must end before the position. For a shorter time, a deposed leader may have responded.
+	shrunkFor = 15 * time.Second
+)
+
+// ReadOrigin requests a Tail of a source's origin, if that is the given topic and the source's owner may read it.
+type ReadOrigin struct {
+	Token  uint64
+	Source config.StreamSource
+	Origin record.TopicID
+	Tail   Tail
+}
+
+// OriginRead is the response to a ReadOrigin. If Origin differs from the request's, nothing was read.
+type OriginRead struct {
+	Token  uint64
+	Origin record.TopicID
+	Tailed Tailed
+	Err    error
+}
+
+func (OriginRead) input() {}
+
+// SourceStatus describes a stream's mirror, or one of its sources.
+type SourceStatus struct {
+	Key     string        // config.StreamSource.Key
+	Next    record.Offset // the position in the origin
+	Lag     int64         // records of the origin that wait, as of its last response
+	Silent  time.Duration // since that response; -1 before the first of this incarnation
+	Problem string        `json:",omitempty"` // why it does not copy, or what it has recently missed
+}
+
+// sourcing is the state of a stream's feeds.
+type sourcing struct {
+	feeds []*feed
+	of    *config.Stream // from which they were made
+	built bool
+	token uint64
+	round *copyRound
+}
+
+// feed is a source at work.
+type feed struct {
+	*position
+	source     config.StreamSource
+	transforms []*mapping.Mapping
+
+	asked   uint64 // the token of its ReadOrigin in flight, or 0
+	served  uint64 // that of its last round
+	savedAt uint64 // it waits until positions.saved has this value
+	again   retry
+
+	heard       time.Time
+	pending     int64
+	queueMissed int64
+	shrunkSince time.Time
+	trouble     error // of its last read
+	refusal     error // of its next record, by this stream
+	logged      string
+}
+
+// copyRound is the records that a feed has read, until they are appended.
+type copyRound struct {
+	feed     *feed
+	position *position
+	Tailed
+	read      bool
+	appending record.Offset // for a mirror: the end of the append in flight, or 0
+	count     int           // the records in it
+}
+
+// copySources does all that the feeds can do now.
+func (c *Core) copySources() {
+	s := &c.sourcing
+	if !c.ready() {
+		return
+	}
+	if !s.built || s.of != c.settings.Stream {
+		c.buildFeeds()
+	}
+	if r := s.round; r != nil && r.read && r.position.Mirror {
+		c.appendMirrored(r)
+	}
+	var next *feed
+	for _, f := range s.feeds {
+		switch {
+		case f.Stopped || f.asked != 0 || s.round != nil && s.round.position == f.position:
+		case c.positions.saved < f.savedAt || !c.due(f.again.at):
+		case f.pending == 0 || f.trouble != nil:
+			c.ask(f, 0)
+		case next == nil || f.served < next.served:
+			next = f
+		}
+	}
+	if next == nil || s.round != nil {
+		return
+	}
+	limit := tailRecords
+	if next.refusal != nil || c.settings.Shortage != nil {
+		limit = 1
+	}
+	c.ask(next, limit)
+	next.served, s.round = next.asked, &copyRound{feed: next, position: next.position}
+}
+
+// buildFeeds follows the settings. A source that is unchanged but for its start or its owner keeps its feed.
+func (c *Core) buildFeeds() {
+	s, ps := &c.sourcing, &c.positions
+	old := s.feeds
+	s.feeds, s.of, s.built = nil, c.settings.Stream, true
+	for _, source := range c.rules().Origins() {
+		if c.settings.Mirrored { // the other cluster copies
+			break
+		}
+		mirror := c.rules().IsMirror()
+		id := positionID(fmt.Sprintf("%t %s", mirror, source.Key()))
+		if ps.byID[id] == nil {
+			ps.byID[id] = &position{id: id, Mirror: mirror}
+		}
+		f := &feed{position: ps.byID[id]}
+		if i := slices.IndexFunc(old, func(o *feed) bool { return o.position == f.position }); i >= 0 {
+			f = old[i]
+		} else if !f.Retired.IsZero() {
+			f.Retired, f.savedAt = time.Time{}, ps.demandSave(f.position)
+		}
+		f.source, f.transforms, f.again = source, nil, retry{}
+		for _, t := range source.Transforms {
+			if t.Destination != "" {
+				f.transforms = append(f.transforms, t.Compile())
+			}
+		}
+		s.feeds = append(s.feeds, f)
+	}
+	if r := s.round; r != nil && !slices.Contains(s.feeds, r.feed) {
+		if r.read && (!r.position.Mirror || r.appending > 0) {
+			s.built = false // its position is retired when the round has ended
+			return
+		}
+		s.round = nil
+	}
+	c.retire()
+}
+
+// done returns the offset of the origin before which a feed has finished.
+func (c *Core) done(f *feed) record.Offset {
+	if f.Mirror {
+		return max(f.Next, c.index.End())
+	}
+	return f.Next
+}
+
+func (c *Core) ask(f *feed, limit int) {
+	source, done := &f.source, c.done(f)
+	t := Tail{Done: done, From: done, Filters: source.Filters(), Limit: limit, Queue: source.Queue, Seen: f.Seen}
+	if source.StartSequence > 0 {
+		t.From = max(done, record.Offset(source.StartSequence-1))
+	} else if source.StartTime != nil && !f.Started && (!f.Mirror || c.index.End() == 0) {
+		t.Time = *source.StartTime
+	}
+	if limit == 0 && f.trouble == nil && !f.heard.IsZero() {
+		t.Wait = tailWait
+	}
+	c.sourcing.token++
+	f.asked = c.sourcing.token
+	c.out.ReadOrigins = append(c.out.ReadOrigins, ReadOrigin{Token: f.asked, Source: *source, Origin: f.Origin, Tail: t})
+}
+
+func (c *Core) onOriginRead(in OriginRead) {
+	s := &c.sourcing
+	i := slices.IndexFunc(s.feeds, func(f *feed) bool { return f.asked == in.Token })
+	if i < 0 { // its source was removed
+		return
+	}
+	f, r := s.feeds[i], s.round
+	if f.asked = 0; r != nil && r.feed == f {
+		s.round = nil
+	} else {
+		r = nil
+	}
+	err := in.Err
+	switch {
+	case err != nil:
+	case !c.ready() || s.of != c.settings.Stream: // it is read again, with the new settings
+		return
+	case in.Origin != f.Origin:
+		err = c.changeOrigin(f, in.Origin)
+	case in.Tailed.Diverged:
+		c.onDiverged(f, in.Tailed.End)
+	case in.Tailed.End < c.done(f):
+		err = c.onShrunk(f, in.Tailed.End)
+	default:
+		c.onTailed(f, r, in.Tailed)
+	}
+	switch {
+	case err == nil:
+		f.trouble = nil
+	case fault.CodeOf(err) == fault.ThrottlingQuotaExceeded:
+		f.again.failed(c.now)
+	default:
+		f.trouble = err
+		c.failFeed(f, err)
+	}
+}
+
+// failFeed backs off, and logs an error that has lasted.
+func (c *Core) failFeed(f *feed, err error) {
+	f.again.failed(c.now)
+	if code := fault.CodeOf(err).String(); f.again.delay >= retryBackoff.Max && f.logged != code {
+		f.logged = code
+		c.out.CopyWarnings = append(c.out.CopyWarnings, fmt.Sprintf("stream %s is not copied: %v", f.source.Name, err))
+	}
+}
+
+// changeOrigin handles an origin that is found for the first time, or that is another topic than before.
+func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
+	if replaced := !f.Origin.IsZero(); replaced && f.Mirror && max(c.view.End, c.pub.end, c.index.End()) > 0 {
+		return fault.New(fault.PolicyViolation, "stream %s was deleted and created again, so its sequences are not those of this mirror",
+			f.source.Name).WithHint("delete the mirror and create it again, or remove the setting to keep its messages")
+	} else if replaced && f.Next > 0 {
+		c.notify(f.position, "stream %s was deleted and created again. Any messages of the old one after sequence %d were not copied, and "+
+			"the new one is copied from its start", f.source.Name, f.Next)
+	}
+	f.Origin, f.Next, f.Seen, f.Heard, f.Started = origin, 0, Reached{}, false, false
+	c.retag(f.position)
+	f.savedAt, f.pending, f.refusal, f.heard, f.again = c.positions.demandSave(f.position), 0, nil, time.Time{}, retry{}
+	return nil
+}
+
+// onShrunk handles an origin that ends before the position, although its epochs show no loss: what was read last was not saved.
+func (c *Core) onShrunk(f *feed, end record.Offset) error {
+	if f.shrunkSince = earlier(f.shrunkSince, c.now); c.now.Sub(f.shrunkSince) < shrunkFor {
+		return fault.New(fault.OffsetOutOfRange, "stream %s ends at sequence %d, but was copied up to %d", f.source.Name, end, c.done(f))
+	}
+	c.onDiverged(f, end)
+	return nil
+}
+
+// onDiverged handles an origin that has lost its log from an offset on, and uses those offsets again.
+func (c *Core) onDiverged(f *feed, end record.Offset) {
+	switch {
+	case !f.Mirror && f.Next > end:
+		c.notify(f.position, "stream %s has lost its messages after sequence %d. Their copies stay, and its new messages with those "+
+			"sequences are copied too", f.source.Name, end)
+	case f.Mirror && max(c.view.End, c.pub.end, c.index.End()) > end:
+		c.notify(f.position, "stream %s has lost its messages after sequence %d, which this mirror has; delete the mirror and create it "+
+			"again, or remove the setting to keep its messages", f.source.Name, end)
+		f.Stopped = true
+	}
+	c.retag(f.position)
+	f.Next, f.Seen, f.pending, f.savedAt = min(f.Next, end), Reached{}, 0, c.positions.demandSave(f.position)
+}
+
+// onTailed takes a response of the feed's origin. r is nil unless it is that of a round.
+func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
+	if a.Missed > 0 && (f.Heard || f.source.StartSequence > 0) {
+		if !c.isRecent(f.MissedAt) {
+			f.Missed = 0
+			c.out.CopyWarnings = append(c.out.CopyWarnings, fmt.Sprintf("stream %s has removed messages before they were copied", f.source.Name))
+		}
+		f.Missed, f.MissedAt = f.Missed+a.Missed, c.wall.UTC()
+		c.positions.touch(f.position)
+	}
+	if !f.Heard || f.Seen != a.Seen {
+		f.Heard, f.Seen = true, a.Seen
+		c.positions.touch(f.position)
+	}
+	f.heard, f.shrunkSince, f.pending, f.queueMissed = c.now, time.Time{}, a.Pending+int64(len(a.Records)), a.QueueMissed
+	if r == nil || len(a.Records) == 0 {
+		if c.moveTo(f.position, a.Next, false); f.pending == 0 {
+			f.refusal, f.again, f.logged = nil, retry{}, ""
+		}
+		return
+	}
+	c.moveTo(f.position, a.Records[0].Offset, false)
+	r.Tailed, r.read, c.sourcing.round = a, true, r
+	if !f.Mirror {
+		c.queueCopies(r)
+	}
+}
+
+// endRound moves the position past the first records of a round. err says why the next one was not copied.
+func (c *Core) endRound(r *copyRound, copied int, err error) {
+	f, next := r.feed, r.Next
+	if copied < len(r.Records) {
+		next = r.Records[copied].Offset
+	}
+	c.moveTo(r.position, next, copied > 0)
+	c.sourcing.round, f.pending = nil, r.Pending+int64(len(r.Records)-copied)
+	if copied > 0 {
+		f.again, f.logged = retry{}, ""
+	}
+	if f.refusal = nil; err != nil {
+		f.refusal = fault.New(fault.CodeOf(err), "message %d of stream %s is not stored, and holds up the later ones: %w", sequence(next),
+			f.source.Name, err)
+		c.failFeed(f, f.refusal)
+	}
+	c.wakeAt(c.now) // this Step may be past copySources
+}
+
+func (c *Core) describeSources() (all []SourceStatus) {
+	for _, f := range c.sourcing.feeds {
+		s := SourceStatus{Key: f.source.Key(), Next: c.done(f), Lag: f.pending, Silent: -1, Problem: c.problemOf(f)}
+		if !f.heard.IsZero() {
+			s.Silent = c.now.Sub(f.heard)
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func (c *Core) problemOf(f *feed) string {
+	var problems []string
+	if err := cmp.Or(f.trouble, f.refusal); err != nil {
+		problems = append(problems, err.Error())
+	}
+	if c.isRecent(f.NoticeAt) || f.Stopped {
+		problems = append(problems, f.NoticeAt.Format(time.RFC3339)+": "+f.Notice)
+	}
+	missed := f.queueMissed
+	if c.isRecent(f.MissedAt) {
+		missed += f.Missed
+	}
+	if missed > 0 {
+		problems = append(problems, fmt.Sprintf("stream %s has removed up to %d messages before they were copied; raise its limits",
+			f.source.Name, missed))
+	}
+	return strings.Join(problems, ". ")
+}

@@ -1,0 +1,198 @@
+package stream
+
+// The origin's side of a mirror or a source; see sourcing.go. A Tail reads through the index, so it never returns a removed record.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/stream/index"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Limits of a Tail.
+const (
+	tailRecords = 8192
+	TailBytes   = 1 << 20 // of its records, but at least one
+
+	// maxCounted is the longest backlog whose records are counted by filter, since that reads the index each time.
+	maxCounted = 1 << 16
+)
+
+// Tail requests the next records for a stream that copies this one. The response is Tailed, as soon as there is a record, or after
+// Wait. It may be repeated. Errors: fault.UnknownQueue; fault.InvalidConfig if the stream's retention needs a queue.
+type Tail struct {
+	Done    record.Offset // the reader has finished all records before it
+	From    record.Offset // not below Done
+	Time    time.Time     // not zero: not before the first record of this time
+	Filters []string
+	Limit   int // of records; 0 reads none, and only waits until there is one
+	Wait    time.Duration
+	Queue   string // not empty: it selects the records instead of Filters, and is done with those before Done
+
+	// Seen is that of an earlier response. The broker compares it with the log's epochs, as for a Kafka consumer (KIP-320).
+	Seen Reached
+}
+
+// Reached says that a log had an end in a leader's term. A log that later has less of that term has lost committed records.
+type Reached struct {
+	Term record.Epoch  `json:"term"`
+	End  record.Offset `json:"end"`
+}
+
+// Tailed is the response to Tail.
+type Tailed struct {
+	Offsets []record.Offset // from the core; the broker replaces them with Records
+	Records []record.Record // read-only
+	Prefix  string          // of their subjects
+
+	Next    record.Offset // there are no other records for the reader before it
+	Pending int64         // records from Next on; an upper bound for a long backlog with filters
+	End     record.Offset
+
+	Missed      int64 // offsets from Tail.From on that the start of the stream has passed
+	QueueMissed int64 // instead of Missed: the recent count of the queue
+
+	Seen     Reached // from the broker
+	Diverged bool    // the log has lost what Tail.Seen had from End on, and may have other records there; no other field is set
+}
+
+// tail is a Tail that waits.
+type tail struct {
+	Tail
+	req    ReqID
+	filter *index.Filter
+	slot   *slot         // of Queue
+	next   record.Offset // it has no record before
+	missed int64
+	timer  timer
+}
+
+func (c *Core) onTail(w *waiter, q Tail) (err error) {
+	t := &tail{Tail: q, req: w.Req, next: max(q.From, 0)}
+	if q.Queue != "" {
+		err = c.tailQueue(t)
+	} else if c.retaining() {
+		err = fault.New(fault.InvalidConfig, "the stream of %s has %s retention, so it is copied only through a consumer", c.name,
+			c.rules().Retention).WithHint("create a durable push consumer with the ack policy flow_control, and name it in the source")
+	} else {
+		t.filter, err = filterOf(q.Filters...)
+	}
+	if err != nil {
+		return err
+	}
+	until := earlier(w.arrived.Add(q.Wait), w.due)
+	if c.advanceTail(t) || !until.After(c.now) || q.Done > c.index.End() {
+		c.answerTail(t)
+		return nil
+	}
+	t.timer.fire = func() { c.endTail(t) }
+	c.timers.set(&t.timer, until)
+	c.tails = append(c.tails, t)
+	return nil
+}
+
+// tailQueue acknowledges what the reader has finished, and lets the Tail begin at the queue's floor.
+func (c *Core) tailQueue(t *tail) error {
+	s, err := c.use(t.Queue)
+	if err != nil {
+		return err
+	}
+	cfg := s.q.Config()
+	switch {
+	case cfg.Transient || s.q.Shared():
+		return fault.New(fault.InvalidConfig, "consumer %s of %s is not durable, or is a share group's", s.name, c.name).
+			WithHint("name a durable consumer with the ack policy flow_control")
+	case cfg.PausedUntil.After(c.wall):
+		return fault.New(fault.PolicyViolation, "consumer %s of %s is paused", s.name, c.name).WithHint("resume it")
+	}
+	c.moveToIndex(s)
+	t.slot, t.filter, s.used = s, index.NewFilter(cfg.Filters...), c.now
+	if from := s.q.Floor().Next; from < t.Done && t.Done <= c.index.End() {
+		s.q.Restart(t.Done)
+		for e, ok := c.index.Next(t.filter, from); ok && e.Offset < t.Done && c.retaining(); e, ok = c.index.Next(t.filter, e.Offset+1) {
+			c.release([]record.Offset{e.Offset})
+		}
+	}
+	t.next = max(t.next, s.q.Floor().Next)
+	return nil
+}
+
+// advanceTail moves a Tail to its next record, and reports whether it has one.
+func (c *Core) advanceTail(t *tail) bool {
+	start := c.index.First()
+	if c.settings.Limits.MaxPerSubject > 0 { // a record that a newer one has replaced is not missed
+		start = min(start, c.index.EvictedEnd())
+	}
+	t.missed += int64(max(start-max(t.next, neverWrittenBefore(c.rules()), c.settings.FirstCopied), 0))
+	if !t.Time.IsZero() {
+		t.next = max(t.next, c.index.FirstAt(t.Time))
+	}
+	e, ok := c.nextOfTail(t, t.next)
+	if t.next = max(t.next, c.index.End()); ok {
+		t.next = e.Offset
+	}
+	return ok
+}
+
+func neverWrittenBefore(s *config.Stream) record.Offset {
+	return record.Offset(max(s.FirstSequence, 1) - 1)
+}
+
+func (c *Core) nextOfTail(t *tail, from record.Offset) (index.Entry, bool) {
+	for {
+		e, ok := c.index.Next(t.filter, from)
+		if !ok || t.slot == nil || t.slot.gone || t.slot.q.Needs(e.Offset) {
+			return e, ok
+		}
+		from = e.Offset + 1
+	}
+}
+
+// serveTails responds to the waiting Tails that have a record now.
+func (c *Core) serveTails() {
+	if !c.ready() {
+		return
+	}
+	c.tails = slices.DeleteFunc(c.tails, func(t *tail) bool {
+		if t.next >= c.index.End() || !c.advanceTail(t) {
+			return false
+		}
+		c.timers.stop(&t.timer)
+		c.answerTail(t)
+		return true
+	})
+}
+
+// endTail ends a wait without a record.
+func (c *Core) endTail(t *tail) {
+	c.tails = slices.DeleteFunc(c.tails, func(other *tail) bool { return other == t })
+	if c.ready() {
+		c.answerTail(t)
+	} else {
+		c.reply(t.req, c.notYet())
+	}
+}
+
+func (c *Core) answerTail(t *tail) {
+	a := Tailed{Prefix: c.settings.Prefix, Next: min(t.next, c.index.End()), End: c.index.End(), Missed: t.missed}
+	if t.slot != nil {
+		a.Missed, a.QueueMissed = 0, t.slot.q.Missed().Records
+	}
+	for size := 0; len(a.Offsets) < min(t.Limit, tailRecords) && size < TailBytes; {
+		e, ok := c.nextOfTail(t, max(t.next, a.Next))
+		if !ok {
+			a.Next = a.End
+			break
+		}
+		a.Offsets, a.Next, size = append(a.Offsets, e.Offset), e.Offset+1, size+e.Bytes
+	}
+	if a.End-a.Next <= maxCounted {
+		a.Pending = c.index.Count(t.filter, a.Next)
+	} else {
+		a.Pending = c.index.Count(nil, a.Next)
+	}
+	c.reply(t.req, a)
+}
