@@ -261,6 +261,9 @@ func (s *shell) copyOrigins(e stream.Effects, now time.Time) {
 	for i := 0; s.p.CopyWarning != nil && i < len(e.CopyWarnings); i++ {
 		s.p.CopyWarning(e.CopyWarnings[i])
 	}
+	if view := s.p.View; e.Search != nil {
+		s.p.Fetch(*e.Search, deadline, func(batches [][]byte, err error) { post(stream.Searched{Batches: batches, View: view(), Err: err}) })
+	}
 	if e.Keep != nil {
 		s.p.Keep(e.Keep.Frame, e.Keep.ExpectEnd, deadline, func(err error) { post(stream.Kept{Err: err}) })
 	}

@@ -17,6 +17,7 @@ type Effects struct {
 	Recall  bool          // end the wait of the fetch in flight
 	Watch   *Fetch        // a fetch whose batches are not needed
 	Read    *Fetch        // a fetch of records that the index has already
+	Search  *Fetch        // another such fetch
 	Skip    record.Offset // move the end of an empty log there, or fail with fault.ConditionFailed; 0: none
 	Appends []Append
 	Keep    *Append       // its batches keep their offsets; it fails unless the stream is still a mirror

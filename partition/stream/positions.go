@@ -51,10 +51,14 @@ type position struct {
 	Next    record.Offset  `json:"next"`              // all records before it are copied, or not to be copied
 	Seen    Reached        `json:"seen"`              // of the origin's log
 	Stopped bool           `json:"stopped,omitempty"` // for good: Notice says why
-	Heard   bool           `json:"heard,omitempty"`
+	Heard   bool           `json:"heard,omitempty"`   // records that the origin removes from now on are missed
 	Started bool           `json:"started,omitempty"` // it has a record from the start time on
 	Mirror  bool           `json:"mirror,omitempty"`
-	Retired time.Time      `json:"retired,omitzero"` // when the source was removed; it continues here if it is added again
+
+	Unsearched bool `json:"unsearched,omitempty"` // see inherit.go
+	Inherited  bool `json:"inherited,omitempty"`  // Next is from that search, and the origin has not responded since
+
+	Retired time.Time `json:"retired,omitzero"` // when the source was removed; it continues here if it is added again
 
 	// Shown for noticeFor.
 	Missed   int64     `json:"missed,omitempty"`
@@ -181,7 +185,7 @@ func (c *Core) foldCopy(r *record.Record) {
 	if len(ps.byTag) == 0 || r.Offset < ps.through {
 		return
 	}
-	if from, ok := nats.ParseStreamSource(header(r, nats.HeaderStreamSource)); ok && ps.byTag[from.Tag] != nil {
+	if from, ok := nats.ParseStreamSource(header(r, nats.HeaderStreamSource)); ok && from.Tag != "" && ps.byTag[from.Tag] != nil {
 		p := ps.byTag[from.Tag]
 		p.inDoubt = false
 		c.moveTo(p, record.Offset(min(from.Sequence, 1<<62)), true)

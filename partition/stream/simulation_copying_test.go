@@ -39,6 +39,9 @@ func newCopyingRun(seed uint64, rules *config.Stream) *copyingRun {
 		for _, r := range e.ReadOrigins {
 			s.readOrigin(l, r)
 		}
+		if search := e.Search; search != nil {
+			s.soon(func() { s.give(l, Searched(s.fetchFor(l, search.From))) })
+		}
 		if e.Keep != nil {
 			s.keep(l, *e.Keep)
 		}
@@ -315,5 +318,19 @@ func TestLostCopiesAreMadeAgain(t *testing.T) {
 		s.pass(3 * time.Second)
 		same(t, "records", len(s.log), 3)
 		same(t, "reported", strings.Contains(s.problems(), "lost its messages after sequence 1"), rules.HasSources())
+	}
+}
+
+// Goal: a stream that has copies but no rows, as after a move from nats-server, copies nothing twice, and skips no origin that is
+// shorter. Method: one message with the header in each of its forms, before the source is added; the control has another filter.
+func TestSourceContinuesAfterEarlierCopies(t *testing.T) {
+	for value, want := range map[string]int{"a 2 > >": 1, "a 2 > > s.k": 1, "a 2 > > s.k tag": 1, "a 9 > > s.k": 3, "a 2 s.k > s.k": 3} {
+		s := caughtUp(config.Stream{})
+		s.produceRecord(proposal("k", "", nats.HeaderStreamSource, value).Record, false)
+		s.pass(time.Second)
+		s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a"}}}))
+		s.pass(30 * time.Second)
+		same(t, value, len(s.log)-1, want)
+		same(t, value+" is reported", strings.Contains(s.problems(), "had copies"), strings.Contains(value, "> >"))
 	}
 }

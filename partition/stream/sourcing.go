@@ -59,11 +59,12 @@ type SourceStatus struct {
 
 // sourcing is the state of a stream's feeds.
 type sourcing struct {
-	feeds []*feed
-	of    *config.Stream // from which they were made
-	built bool
-	token uint64
-	round *copyRound
+	feeds  []*feed
+	of     *config.Stream // from which they were made
+	built  bool
+	token  uint64
+	round  *copyRound
+	search search
 }
 
 // feed is a source at work.
@@ -108,10 +109,11 @@ func (c *Core) copySources() {
 	if r := s.round; r != nil && r.read && r.position.Mirror {
 		c.appendMirrored(r)
 	}
+	c.searchCopies()
 	var next *feed
 	for _, f := range s.feeds {
 		switch {
-		case f.Stopped || f.asked != 0 || s.round != nil && s.round.position == f.position:
+		case f.Stopped || f.Unsearched || f.asked != 0 || s.round != nil && s.round.position == f.position:
 		case c.positions.saved < f.savedAt || !c.due(f.again.at):
 		case f.pending == 0 || f.trouble != nil:
 			c.ask(f, 0)
@@ -247,7 +249,9 @@ func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
 		c.notify(f.position, "stream %s was deleted and created again. Any messages of the old one after sequence %d were not copied, and "+
 			"the new one is copied from its start", f.source.Name, f.Next)
 	}
-	f.Origin, f.Next, f.Seen, f.Heard, f.Started = origin, 0, Reached{}, false, false
+	isNew := !f.Origin.IsZero() || fault.CodeOf(f.trouble) == fault.UnknownTopicOrPartition // so all its records are expected
+	f.Unsearched = f.Origin.IsZero() && !f.Mirror && f.source.Queue == "" && c.index.Records() > 0
+	f.Origin, f.Next, f.Seen, f.Heard, f.Started, f.Inherited = origin, 0, Reached{}, isNew && f.source.StartTime == nil, false, false
 	c.retag(f.position)
 	f.savedAt, f.pending, f.refusal, f.heard, f.again = c.positions.demandSave(f.position), 0, nil, time.Time{}, retry{}
 	return nil
@@ -265,6 +269,9 @@ func (c *Core) onShrunk(f *feed, end record.Offset) error {
 // onDiverged handles an origin that has lost its log from an offset on, and uses those offsets again.
 func (c *Core) onDiverged(f *feed, end record.Offset) {
 	switch {
+	case f.Inherited:
+		c.notify(f.position, "stream %s is shorter than the one of which this stream had copies, so it is copied from its start", f.source.Name)
+		end, f.Inherited, f.Started = 0, false, false
 	case !f.Mirror && f.Next > end:
 		c.notify(f.position, "stream %s has lost its messages after sequence %d. Their copies stay, and its new messages with those "+
 			"sequences are copied too", f.source.Name, end)
@@ -279,7 +286,7 @@ func (c *Core) onDiverged(f *feed, end record.Offset) {
 
 // onTailed takes a response of the feed's origin. r is nil unless it is that of a round.
 func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
-	if a.Missed > 0 && (f.Heard || f.source.StartSequence > 0) {
+	if a.Missed > 0 && (f.Heard || f.Inherited || f.source.StartSequence > 0) {
 		if !c.isRecent(f.MissedAt) {
 			f.Missed = 0
 			c.out.CopyWarnings = append(c.out.CopyWarnings, fmt.Sprintf("stream %s has removed messages before they were copied", f.source.Name))
@@ -287,8 +294,8 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
 		f.Missed, f.MissedAt = f.Missed+a.Missed, c.wall.UTC()
 		c.positions.touch(f.position)
 	}
-	if !f.Heard || f.Seen != a.Seen {
-		f.Heard, f.Seen = true, a.Seen
+	if !f.Heard || f.Inherited || f.Seen != a.Seen {
+		f.Heard, f.Inherited, f.Seen = true, false, a.Seen
 		c.positions.touch(f.position)
 	}
 	f.heard, f.shrunkSince, f.pending, f.queueMissed = c.now, time.Time{}, a.Pending+int64(len(a.Records)), a.QueueMissed

@@ -152,6 +152,8 @@ func (c *Core) accept(in Input) {
 		c.onRead(in)
 	case OriginRead:
 		c.onOriginRead(in)
+	case Searched:
+		c.onSearched(in)
 	case Kept:
 		c.onKept(in.Err)
 	case Skipped:

@@ -26,15 +26,16 @@ func (s StreamSource) Append(dst []byte) []byte {
 	return fmt.Appendf(dst, "%s %d %s %s %s %s", s.Stream, s.Sequence, s.Filters, s.Destinations, s.Subject, s.Tag)
 }
 
-// ParseStreamSource reads what Append has written.
+// ParseStreamSource reads what Append has written. Earlier versions of nats-server write no tag, or no subject either.
 func ParseStreamSource(value []byte) (StreamSource, bool) {
 	if len(value) == 0 {
 		return StreamSource{}, false
 	}
 	fields := strings.SplitN(string(value), " ", 7)
-	if len(fields) != 6 {
+	if len(fields) < 4 || len(fields) > 6 {
 		return StreamSource{}, false
 	}
+	fields = append(fields, "", "")
 	sequence, err := strconv.ParseUint(fields[1], 10, 64)
 	return StreamSource{fields[0], sequence, fields[2], fields[3], fields[4], fields[5]}, err == nil
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Goal: the header of a copy is read as it was written, and no other number of fields is. Method: seeded fields.
+// Goal: the header of a copy is read as it was written, and none with more fields is. Method: seeded fields.
 func TestStreamSourceRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	word := func() string { return strings.Repeat([]string{"a.", ">", "\f", "é", "{{wildcard(1)}}"}[r.IntN(5)], 1+r.IntN(3)) }
