@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 	"testing"
 	"time"
@@ -30,7 +31,7 @@ func BenchmarkPendingSchedules(b *testing.B) {
 			}
 			_ = backoff.Sleep(b.Context(), settling)
 			runtime.GC()
-			runtime.GC() // empties the pools
+			debug.FreeOSMemory() // empties the pools, and leaves the scavenger no work
 			var memory runtime.MemStats
 			runtime.ReadMemStats(&memory)
 			before := usedCPU()
