@@ -11,6 +11,10 @@ import (
 
 // RemoveRecord implements Streams. It erases in a mirrored topic too: a mirror cannot copy an erasure, which the law may demand.
 func (b *Broker) RemoveRecord(at At, r stream.Remove, done func(stream.Removed, error)) {
+	if r.Align != nil {
+		askStream(b, at, r, done)
+		return
+	}
 	if !r.Erase {
 		b.askToRemove(at, r, done)
 		return

@@ -9,6 +9,13 @@ type Origin struct {
 	Topic   record.TopicID // the topic's ID there; zero if that cluster has none
 }
 
+// FromJetStream is the Origin.Cluster of every topic that is mirrored from a NATS system, which has no ID.
+const FromJetStream = "JetStream"
+
+// StreamRestore is the Origin.Mirror of a topic that a NATS client's restore writes, or has written. No connector can have this name.
+// Origin.Cluster is the number of the node that receives the archive.
+const StreamRestore = "(restore)"
+
 // Mirror is the state of a topic that a mirror has created. It is immutable.
 type Mirror struct {
 	Origin

@@ -35,6 +35,9 @@ func (c *Core) putQueue(req ReqID, p PutQueue) error {
 	if err := p.Config.Validate(); err != nil {
 		return err
 	}
+	if p.Copy != nil {
+		return c.copyQueue(req, p)
+	}
 	s, unknown := c.use(p.Name)
 	switch {
 	case s == nil && p.Mode == Update:

@@ -199,7 +199,7 @@ func TestRecords(t *testing.T) {
 		{Find{By: FindLastPerSubject, Limit: 2}, Found{[]record.Offset{2, 3}, 1}},
 		{Find{Filters: []string{"s..b"}}, fault.InvalidRequest},
 		{Remove{Offset: 0}, fault.RecordNotFound},
-		{Purge{Filter: "s.b", Keep: 1}, Removed{1}},
+		{Purge{Filter: "s.b", Keep: 1}, Removed{Records: 1}},
 		{"what", fault.InvalidRequest},
 	} {
 		answer := w.ask(c.request)

@@ -39,6 +39,9 @@ func (c *Core) describe(req ReqID, q Describe) error {
 			d.Counts = append(d.Counts, SubjectCount(count))
 		}
 	}
+	if q.DueFrom != nil {
+		d.Due = c.listDue(*q.DueFrom)
+	}
 	if q.Removed {
 		d.Removed = c.index.Removed(MaxListed)
 	}
@@ -126,6 +129,9 @@ func (c *Core) purge(req ReqID, p Purge) error {
 }
 
 func (c *Core) remove(req ReqID, r Remove) error {
+	if r.Align != nil {
+		return c.align(req, r.Align)
+	}
 	if err := c.allowed("deletes", c.rules().DenyDelete); err != nil {
 		return err
 	}

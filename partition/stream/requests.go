@@ -64,6 +64,8 @@ type Describe struct {
 	Subjects string // count the records of each subject that matches; empty: of none
 	Skip     int    // how many of these subjects to skip, in their order
 	Removed  bool   // list the removed offsets between First and End
+
+	DueFrom *record.Offset `json:",omitempty"` // list the schedules from there on that have fired or ended
 }
 
 // MaxListed is the maximum number of subjects, and of removed offsets, in a Description.
@@ -79,6 +81,7 @@ type Description struct {
 	Counts   []SubjectCount
 	Matching int // subjects, of which Counts is a page
 	Removed  []record.Offset
+	Due      []Due `json:",omitempty"`
 
 	Followers []Follower `json:",omitempty"` // the broker adds them; none from a leader of 0.3.0
 
@@ -137,13 +140,18 @@ type Purge struct {
 type Remove struct {
 	Offset record.Offset
 	Erase  bool // also erase it from the log. The broker does that before the core gets the request.
+
+	Align *Align `json:",omitempty"` // instead of Offset; only for a mirrored stream
 }
 
 // CheckRemove fails as Remove would, or responds with Done once the stream can be rebuilt without the record.
 type CheckRemove struct{ Offset record.Offset }
 
 // Removed is the response to Purge and Remove.
-type Removed struct{ Records int64 }
+type Removed struct {
+	Records int64
+	Lacking *Lacking `json:",omitempty"` // after an Align; nil if nothing is
+}
 
 // PutQueue creates or updates a queue, and responds with Put once that is durable. Creating an existing queue with the same
 // settings is not an error. Errors: fault.UnknownQueue, fault.QueueAlreadyExists, fault.InvalidConfig.
@@ -156,6 +164,8 @@ type PutQueue struct {
 	// SnapshotEnd is that of the queue.Description of an earlier term. Of the records between its start and this offset, a new queue
 	// delivers only the last of each subject.
 	SnapshotEnd record.Offset `json:",omitempty"`
+
+	Copy *Progress `json:",omitempty"` // instead of Mode, for the durable queue of a mirrored stream
 }
 
 // PutMode says whether the queue of a PutQueue may exist.
@@ -180,6 +190,7 @@ const (
 	WorkNeedsAll               // from the first on
 	WorkNeedsFilters           // another queue is there, and this one has no filter
 	WorkOverlaps               // another queue gets some of the same subjects
+	UsedHere                   // see InUse
 )
 
 // Put is the response to PutQueue. With an Objection nothing was done, and Why says it in words.

@@ -21,7 +21,9 @@ type retention struct {
 
 func (c *Core) retaining() bool { return c.rules().Retention != config.RetainToLimits }
 
-func (c *Core) interested() bool { return c.rules().Retention == config.RetainInterest }
+func (c *Core) interested() bool {
+	return c.rules().Retention == config.RetainInterest && !c.awaitsQueues()
+}
 
 func (c *Core) beginRetention() {
 	for _, name := range c.names {
@@ -43,7 +45,7 @@ func (c *Core) needed(offset record.Offset, subject string) bool {
 // release removes the records that a queue is done with, unless another needs them.
 func (c *Core) release(done []record.Offset) {
 	for _, offset := range done {
-		if e, ok := c.index.Get(offset); ok && !c.rules().Sealed && !c.needed(offset, e.Subject) {
+		if e, ok := c.index.Get(offset); ok && !c.rules().Sealed && !c.awaitsQueues() && !c.needed(offset, e.Subject) {
 			c.index.Remove(offset)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	streamactor "github.com/millstream-io/millstream/actors/stream"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
@@ -92,11 +93,24 @@ func (h *Host) settingsOf(t *placement.Topic, p record.Partition) stream.Setting
 		Compacted: c.Compact,
 	}
 	s.Limits.Markers = s.Limits.Markers && !s.Mirrored // those of the other cluster are copied
+	if s.Mirrored && t.Mirror.Cluster == placement.FromJetStream {
+		s.Limits = limitsOfCopy(s.Limits, c)
+	}
 	return s
 }
 
 // streamName returns the name by which NATS clients know a topic.
 func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
+
+// limitsOfCopy leaves out the limits that count records. The copy learns of deletions and acknowledgements later than the original, so it
+// would evict old records for which the original had room. The mirror removes what the original has evicted.
+func limitsOfCopy(l index.Limits, c *config.Topic) index.Limits {
+	l.MaxRecords, l.MaxBytes = 0, 0
+	if s := c.Stream; s != nil && !c.Compact && !(s.DenyDelete && s.Retention == config.RetainToLimits) {
+		l.MaxPerSubject = 0
+	}
+	return l
+}
 
 // partitionLog is a stream's partition, in one term of its local replica.
 type partitionLog struct {

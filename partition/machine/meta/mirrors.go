@@ -43,8 +43,18 @@ func KnowMirrors(t *placement.Table) error {
 	return know(t, versionOfMirrors, "mirrors work when every node has a build that knows them")
 }
 
+// KnowStreamCopies rejects mirrors of NATS and archives of streams while a node has a build without stream.Align and stream.Progress.
+// Error: fault.UnsupportedVersion.
+func KnowStreamCopies(t *placement.Table) error {
+	return know(t, versionOfTables, "streams can be mirrored from NATS, backed up and restored when every node has a build that knows how")
+}
+
 // ReadOnly is the error for a client that would change a mirrored topic. The message has the remedy, because some protocols drop hints.
 func ReadOnly(t *placement.Topic) error {
+	if t.Mirror.Mirror == placement.StreamRestore {
+		return fault.New(fault.PolicyViolation, "topic %s is read-only while a NATS client restores it", t.Name).
+			WithHint("wait for the end of the restore")
+	}
 	return fault.New(fault.PolicyViolation, "topic %s is read-only: mirror %s copies it until `millstream mirror promote %s %s`",
 		t.Name, t.Mirror.Mirror, t.Mirror.Mirror, t.Name).WithHint("make the change in the other cluster, or promote the topic")
 }

@@ -1,0 +1,139 @@
+package stream
+
+// While a stream is mirrored, its mirror also brings what the log cannot: the removals and the queues of the original. Both requests
+// are rejected after the promotion, so a mirror that is late changes nothing.
+//
+//	here        3 4 5 6 . 8      Align{From: 0, To: 9, Kept: [4,6) [7,9)}
+//	afterwards    4 5   . 8      3 and 6 are removed, and 7 is lacking
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Span is the offsets [From, To).
+type Span struct{ From, To record.Offset }
+
+// Align removes the records of a span that the original no longer has, even from a sealed stream.
+type Align struct {
+	Span
+	Kept []Span // what the original has there, ascending
+	Due  []Due  `json:",omitempty"` // its schedules that have fired or ended
+}
+
+// MaxLacking bounds Lacking.Offsets.
+const MaxLacking = 10_000
+
+// Lacking is the records that the original has, and its copy has not.
+type Lacking struct {
+	Records int64
+	Offsets []record.Offset // the first of them
+}
+
+// Progress is how far a queue of the original has come.
+type Progress struct {
+	Next       record.Offset   // everything before it is done,
+	Unfinished []record.Offset `json:",omitempty"` // except for these, which ascend
+}
+
+func (c *Core) checkMirrored() error {
+	if c.settings.Mirrored {
+		return nil
+	}
+	return fault.New(fault.InvalidTopic, "%s is not mirrored", c.name)
+}
+
+func (c *Core) align(req ReqID, a *Align) error {
+	if err := c.checkMirrored(); err != nil {
+		return err
+	}
+	var removed Removed
+	at, kept := a.From, int64(0)
+	for _, s := range a.Kept {
+		if s.From < at || s.To < s.From || s.To > a.To {
+			return fault.New(fault.InvalidRequest, "the kept offsets of %s do not ascend", c.name)
+		}
+		at, kept = s.To, kept+int64(s.To-s.From)
+	}
+	at = a.From
+	for _, s := range append(slices.Clip(a.Kept), Span{a.To, a.To}) {
+		for e, ok := c.index.Next(nil, at); at < s.From && ok && e.Offset < s.From; e, ok = c.index.Next(nil, e.Offset+1) {
+			c.index.Remove(e.Offset)
+			removed.Records++
+		}
+		at = s.To
+	}
+	if lacks := kept - (c.index.Count(nil, a.From) - c.index.Count(nil, a.To)); lacks > 0 {
+		removed.Lacking = &Lacking{Records: lacks, Offsets: c.absent(a.Kept, int(min(lacks, MaxLacking)))}
+	}
+	c.postpone(a.Due)
+	c.replySaved(req, removed)
+	return nil
+}
+
+// absent returns the first offsets of some spans at which the stream has no record.
+func (c *Core) absent(spans []Span, limit int) (offsets []record.Offset) {
+	for _, s := range spans {
+		for o := s.From; o < s.To && len(offsets) < limit; o++ {
+			if !c.index.Has(o) {
+				offsets = append(offsets, o)
+			}
+		}
+	}
+	return offsets
+}
+
+// copyQueue gives a queue the settings and the progress of its original, unless it is used here. While the copy lags, the queue gets
+// its end, so that it would skip nothing after a forced promotion.
+func (c *Core) copyQueue(req ReqID, p PutQueue) error {
+	if err := c.checkMirrored(); err != nil {
+		return err
+	}
+	s, _ := c.use(p.Name)
+	if s != nil && InUse(c.describeQueue(s, 0)) {
+		c.reply(req, Put{Objection: UsedHere, Why: "it has delivered records in this cluster"})
+		return nil
+	}
+	if s == nil && c.settings.Shortage != nil {
+		return c.settings.Shortage
+	}
+	if objection, why := c.object(s, p.Name, p.Config); objection != NoObjection {
+		c.reply(req, Put{Objection: objection, Why: why})
+		return nil
+	}
+	begin := queue.Begin{From: max(min(p.Copy.Next, c.index.End()), p.Config.StartOffset, 0)}
+	for _, o := range slices.Compact(slices.Sorted(slices.Values(p.Copy.Unfinished))) {
+		if o < begin.From && c.index.Has(o) {
+			begin.Chosen = append(begin.Chosen, o)
+		}
+	}
+	if s != nil && (len(begin.Chosen) > 0 || begin.From < s.q.Floor().Next || s.q.Config().CheckUpdate(p.Config) != nil) {
+		c.drop(s)
+		s = nil
+	}
+	if s == nil {
+		s = c.makeQueue(p.Name, p.Config, begin)
+		c.report(s, Event{Kind: QueueCreated})
+	} else {
+		c.updateQueue(s, p.Config)
+		s.q.Pause(p.Config.PausedUntil)
+		s.q.Restart(begin.From)
+	}
+	s.used, s.unlisted, s.version = c.now, true, c.versionOf(s)
+	c.replySaved(req, Put{Queue: c.describeQueue(s, 0)})
+	return nil
+}
+
+// InUse reports whether a queue of a mirrored stream belongs to this cluster's clients, so that the mirror must leave it alone.
+func InUse(d queue.Description) bool {
+	return d.Delivered.Sequence > 0 || d.Config.Transient || d.Config.Share.Group != ""
+}
+
+// awaitsQueues reports whether interest retention must wait, because the queues of the original may not all be here yet.
+func (c *Core) awaitsQueues() bool {
+	return c.settings.Mirrored && c.rules().Retention == config.RetainInterest
+}
