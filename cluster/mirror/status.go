@@ -26,7 +26,7 @@ type Status struct {
 	Time   time.Time `json:"time,omitzero"`
 	Looked time.Time `json:"looked,omitzero"`
 
-	Source        string `json:"source,omitempty"` // bootstrap.servers
+	Source        string `json:"source,omitempty"` // bootstrap.servers, or url
 	SourceCluster string `json:"source_cluster,omitempty"`
 	Owner         string `json:"owner,omitempty"`
 

@@ -17,6 +17,7 @@ type Target struct {
 	Access  Access
 	Schemas Schemas
 	Offsets Offsets
+	Streams Streams
 
 	Capacity Capacity
 }

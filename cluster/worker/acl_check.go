@@ -106,6 +106,10 @@ func (p *aclCheck) allow(use runner.Use, name string) error {
 		return p.decide(permission{access.Describe, theCluster})
 	case use == runner.DescribeTopic:
 		return p.decide(permission{access.Describe, topicNamed(name)})
+	case use == runner.BindSubject:
+		return p.decide(permission{access.Read, access.Resource{Kind: access.Subject, Name: name}})
+	case use == runner.WriteSubject:
+		return p.decide(permission{access.Write, access.Resource{Kind: access.Subject, Name: name}})
 	case use == runner.PlanTopic:
 		return p.mayMirrorTopic(name)
 	case use == runner.ReadTopic:

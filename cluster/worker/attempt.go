@@ -93,7 +93,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	attempt.Producer = host.Producer(l.Producer)
 	attempt.Peers = producers(l.Peers)
 	attempt.Retired = producers(l.Retired)
-	attempt.Allow = p.allow
+	attempt.Allow, attempt.Owner = p.allow, p.owner
 	attempt.Progress = &slot.progress
 	attempt.Committed = crashes.End
 	attempt.MayWrite = p.mayWrite

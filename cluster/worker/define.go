@@ -121,7 +121,7 @@ func (a requester) admit(ctx context.Context, c *catalog, d *defined) error {
 			return invalid(connect.Problemf(keyName, "would give topics names that collide with those of connector %s: choose another", other.Name))
 		}
 	}
-	if err := a.admitBesideMirrors(d.name, d.isMirror()); err != nil {
+	if err := a.admitBesideMirrors(d.name, d.Plugin); err != nil {
 		return err
 	}
 	if d.Plugin == iceberg.SinkName {

@@ -122,11 +122,15 @@ func (ms Mirrors) Plan(ctx context.Context, who caller.Who, name string, config 
 	w, given := ms.w, connect.Config{}
 	maps.Copy(given, config)
 	given[keyName] = name
-	t, err := w.newTrial(ctx, who, mirror.Plugin, given)
+	plugin := mirror.Plugin
+	if given[keyClass] == mirror.NATSPlugin {
+		plugin = mirror.NATSPlugin
+	}
+	t, err := w.newTrial(ctx, who, plugin, given)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(t.admitBesideMirrors(name, true), invalid(t.setup.problems)); err != nil {
+	if err := cmp.Or(t.admitBesideMirrors(name, plugin), invalid(t.setup.problems)); err != nil {
 		return nil, err
 	}
 	r := mirrorRequest{requester: t.requester, kind: kindPlan, limit: planTime, setup: t.setup}
@@ -301,8 +305,8 @@ func (a requester) operatorAttempt(m knownMirror) (runner.Attempt, *setup, error
 	if m.removed {
 		return runner.Attempt{}, nil, removedMirror(m.name)
 	}
-	if _, linked := a.w.plugin(mirror.Plugin); !linked {
-		return runner.Attempt{}, nil, fault.New(fault.InvalidRequest, "%s", a.w.noPlugin(mirror.Plugin)).WithHint("ask another node")
+	if _, linked := a.w.plugin(m.Plugin); !linked {
+		return runner.Attempt{}, nil, fault.New(fault.InvalidRequest, "%s", a.w.noPlugin(m.Plugin)).WithHint("ask another node")
 	}
 	owners := a.w.newACLCheck(m.owner, nil)
 	s := owners.prepare(m.defined)
@@ -311,6 +315,7 @@ func (a requester) operatorAttempt(m knownMirror) (runner.Attempt, *setup, error
 	}
 	attempt := s.attempt(a.w.ports.Port, a.w.task(s, 0, m.Tasks))
 	attempt.MayWrite, attempt.Memory, attempt.Schemas = owners.mayWrite, a.w.ports.Memory, a.w.schemaAccess(m.owner, m.ID)
+	attempt.Owner = m.owner
 	attempt.Allow = func(use runner.Use, name string) error {
 		if err := owners.allow(use, name); fault.CodeOf(err).Denied() {
 			return fmt.Errorf("the mirror's owner lacks a permission: %w", err)

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-func (d *defined) isMirror() bool { return d != nil && d.Plugin == mirror.Plugin }
+func (d *defined) isMirror() bool { return d != nil && mirror.IsPlugin(d.Plugin) }
 
 // ofRecords reports whether a common setting is about the way of records through the runner, which those of a mirror do not take.
 func ofRecords(key string) bool {
@@ -26,7 +26,7 @@ func ofRecords(key string) bool {
 
 // offered leaves out the settings that a plugin cannot have.
 func offered(p *connect.Plugin, keys []connect.Key) []connect.Key {
-	return slices.DeleteFunc(keys, func(k connect.Key) bool { return p.Name == mirror.Plugin && ofRecords(k.Name) })
+	return slices.DeleteFunc(keys, func(k connect.Key) bool { return mirror.IsPlugin(p.Name) && ofRecords(k.Name) })
 }
 
 // refuseMirrorOffsets keeps users from erasing what a mirror has recorded. An edit could not move it anyway.
@@ -42,7 +42,7 @@ func refuseMirrorOffsets(d *defined) error {
 func topicsByMirror(t *placement.Table) map[string][]mirror.Topic {
 	all := map[string][]mirror.Topic{}
 	for _, topic := range t.Topics {
-		if m := topic.Mirror; m != nil {
+		if m := topic.Mirror; m != nil && m.Mirror != placement.StreamRestore {
 			all[m.Mirror] = append(all[m.Mirror], runner.MirrorTopic(topic))
 		}
 	}
@@ -69,23 +69,43 @@ func needsItsMirror(topics []mirror.Topic) bool {
 	return readOnly+reversed > 0
 }
 
-// admitBesideMirrors checks a new connector, or the dry run of a mirror. A mirror is rejected until all nodes know mirrors.
-func (a requester) admitBesideMirrors(name string, isMirror bool) error {
+// admitBesideMirrors checks a new connector, or the dry run of a mirror. A mirror is rejected until all nodes know its kind.
+func (a requester) admitBesideMirrors(name, plugin string) error {
+	isMirror := mirror.IsPlugin(plugin)
 	for _, m := range a.w.knownMirrors() {
 		if m.name != name {
 			continue
 		}
 		// A mirror gets the topics of an earlier one of its name, and any connector gets its source offsets.
 		revealsTopics := isMirror && !a.sees(m.defined) && len(a.hiddenTopics(m)) > 0
-		takesOffsets := !isMirror && needsItsMirror(m.topics)
+		takesOffsets := plugin != m.Plugin && needsItsMirror(m.topics)
 		if revealsTopics || takesOffsets {
 			return fault.New(fault.TopicAlreadyExists, "the topics of a mirror named %s exist", name).WithHint("choose another name")
 		}
 	}
 	if isMirror {
-		return cmp.Or(meta.KnowMirrors(a.w.ports.Port.Table()), a.w.refuseStaleOffsets(name))
+		return cmp.Or(knowMirror(a.w.ports.Port.Table(), plugin), a.w.refuseStaleOffsets(name))
 	}
 	return nil
+}
+
+// knowMirror returns nil for a plugin that is no mirror.
+func knowMirror(t *placement.Table, plugin string) error {
+	switch plugin {
+	case mirror.Plugin:
+		return meta.KnowMirrors(t)
+	case mirror.NATSPlugin:
+		return meta.KnowStreamCopies(t)
+	}
+	return nil
+}
+
+// pluginOf returns the plugin that has created a mirror's topics.
+func pluginOf(topics []mirror.Topic) string {
+	if slices.ContainsFunc(topics, func(t mirror.Topic) bool { return t.Mirrored() && t.Origin.Cluster == mirror.FromJetStream }) {
+		return mirror.NATSPlugin
+	}
+	return mirror.Plugin
 }
 
 // refuseStaleOffsets keeps a new mirror from source offsets that have no copy left to continue. They would make it count as finished, count

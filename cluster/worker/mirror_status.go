@@ -51,7 +51,7 @@ func (w *Worker) knownMirrors() (all []knownMirror) {
 		}
 	}
 	for name, left := range topics {
-		d := &defined{name: name, stored: stored{Plugin: mirror.Plugin, Way: waySource}}
+		d := &defined{name: name, stored: stored{Plugin: pluginOf(left), Way: waySource}}
 		if was, ok := t.Definition(leftoversKind, name); ok {
 			d.owner = was.Owner
 		}
@@ -126,7 +126,7 @@ func (a requester) mirrorStatuses(ctx context.Context, mirrors []knownMirror) (a
 			a.w.addStored(ctx, m, &in)
 			s = mirrorstatus.Sum(in)
 		}
-		s.Source, s.Owner, s.Time = m.shown()["bootstrap.servers"], m.owner.Name, in.Now
+		s.Source, s.Owner, s.Time = cmp.Or(m.shown()["bootstrap.servers"], m.shown()["url"]), m.owner.Name, in.Now
 		all = append(all, s)
 	}
 	return all

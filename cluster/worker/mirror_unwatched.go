@@ -16,7 +16,7 @@ func isUnwatched(in mirrorstatus.Input) bool {
 // unwatchedWarnings returns those of mirror.Operator.Unwatched, and a failure as one more. A mirror that is removed or unusable is looked
 // at without its settings, and with the caller's permissions.
 func (a requester) unwatchedWarnings(ctx context.Context, m knownMirror) (warnings []string) {
-	if _, linked := a.w.plugin(mirror.Plugin); !linked || len(m.topics) == 0 {
+	if _, linked := a.w.plugin(m.Plugin); !linked || len(m.topics) == 0 {
 		return nil
 	}
 	attempt, s, err := a.operatorAttempt(m)

@@ -276,7 +276,7 @@ func (s *setup) refuseUnknown(given connect.Config) {
 			!slices.Contains(given.List(parts[0]), parts[1]) {
 			why = "belongs to an alias that the setting " + parts[0] + " does not list"
 		}
-		if s.plugin.Name == mirror.Plugin && ofRecords(key) {
+		if mirror.IsPlugin(s.plugin.Name) && ofRecords(key) {
 			why = "does not apply to a mirror, which copies records and topics as they are"
 		}
 		s.problemf(key, "%s", why)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
-	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -130,7 +129,7 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 	if err := t.needKnown(); err != nil {
 		problems = connect.Problemf(keyClass, "%v", err)
 	}
-	if err := meta.KnowMirrors(w.ports.Port.Table()); err != nil && s.plugin.Name == mirror.Plugin {
+	if err := knowMirror(w.ports.Port.Table(), s.plugin.Name); err != nil {
 		problems = connect.Problemf(keyClass, "%v", err)
 	}
 	if err := meta.KnowTables(w.ports.Port.Table()); err != nil && s.plugin.Name == iceberg.SinkName {

@@ -322,8 +322,11 @@ func protocolSuites(z *sizes) []step {
 			return g.fuzzFolders(z.duration("SERVED_FUZZTIME", "15s", "10m"), "cluster/gateway/kafka")
 		}},
 		suite("nats/faults", 110, natsAPI+"tests/nats", []string{"nats"}, goTest{
-			packages: "./tests/nats", skip: "^TestSuite$", args: []string{"-kills=" + z.count("KILLS", 8, 100), "-idle=10000", "-erase"},
+			packages: "./tests/nats", skip: "^Test(Suite$|Move|Backup)",
+			args: []string{"-kills=" + z.count("KILLS", 8, 100), "-idle=10000", "-erase"},
 		}),
+		suite("nats/moves", 120, natsAPI+"tests/nats cluster/connectors/nats cluster/mirror cluster/worker/... cluster/internal/streamarchive",
+			[]string{"nats"}, goTest{packages: "./tests/nats", run: "^Test(Move|Backup)"}),
 		suite("nats/suite", 140, natsAPI+"tests/nats", nil, goTest{
 			packages: "./tests/nats", run: "^TestSuite$", flags: []string{"-parallel=" + strconv.Itoa(3*runtime.NumCPU())},
 			args: []string{"-suite", "-data-in=" + memoryFolder()},

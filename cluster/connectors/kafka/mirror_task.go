@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millstream-io/millstream/cluster/connectors/internal/positions"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/copier"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/cutover"
 	"github.com/millstream-io/millstream/cluster/connectors/kafka/internal/metasync"
@@ -33,7 +34,7 @@ type mirrorTask struct {
 	stop    context.CancelCauseFunc
 	ctx     context.Context // of the parts; its cause is their first error
 
-	positions *positionWriter
+	positions *positions.Writer
 	logins    *loginWatch // nil in a request
 }
 
@@ -96,8 +97,8 @@ func (m *mirrorTask) Open(ctx context.Context, from connect.Resume) error {
 		}
 		return err
 	}
-	m.positions = newPositionWriter(m.task, from)
-	env.Store = m.positions.store
+	m.positions = positions.NewWriter(m.task, from)
+	env.Store = m.positions.Store
 	schemas := schemasync.New(env)
 	m.parts = []site.Part{copier.New(env, schemas.Await), reverse.New(env), schemas}
 	if env.Leads() {
@@ -126,8 +127,8 @@ func (m *mirrorTask) Read(ctx context.Context) ([]connect.Record, error) {
 	wait := time.NewTimer(messages.ReadWait)
 	defer wait.Stop()
 	select {
-	case r := <-m.positions.requests:
-		return m.positions.records(r), nil
+	case r := <-m.positions.Requests:
+		return m.positions.Records(r), nil
 	case <-wait.C:
 		return nil, nil
 	case err := <-m.logins.rejected:
@@ -140,7 +141,7 @@ func (m *mirrorTask) Read(ctx context.Context) ([]connect.Record, error) {
 }
 
 func (m *mirrorTask) Acked(_ context.Context, up []connect.Position) error {
-	m.positions.acked(up)
+	m.positions.Acked(up)
 	return nil
 }
 

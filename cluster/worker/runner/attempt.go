@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -77,6 +78,8 @@ type Attempt struct {
 	// Allow is called before the first use of a topic or a group, except the offsets topic. nil allows all. Its error ends the
 	// attempt, but a topic that only matches Pattern is skipped instead.
 	Allow func(use Use, name string) error
+	// Owner is the user for whom Allow decides. A mirror stores it with the settings of a stream that act for a user.
+	Owner definition.Owner
 	// MayWrite is like Allow for WriteTopic, but a denial does not end the attempt. nil allows all.
 	MayWrite func(topic string) bool
 	// Scrub takes secrets out of the reason of a dead letter. It may be nil.
@@ -148,6 +151,8 @@ const (
 	DescribeCluster
 	PlanTopic // all that a mirror does with a topic, checked by a dry run
 	DescribeTopic
+	BindSubject  // give a stream this NATS subject
+	WriteSubject // send messages to it
 )
 
 // StopTime is how long Run takes at most after its context has ended, if the plugin honours its context.

@@ -15,6 +15,6 @@ func (c *cluster) MirrorTarget() mirror.Target {
 	env := c.taskEnv
 	return mirror.Target{
 		Logs: mirrorLogs{env}, Groups: mirrorGroups{env}, Access: mirrorAccess{env}, Schemas: mirrorSchemas{env}, Capacity: mirrorCapacity{env},
-		Offsets: newMirrorOffsets(env),
+		Offsets: newMirrorOffsets(env), Streams: mirrorStreams{env},
 	}
 }

@@ -379,7 +379,7 @@ func (r *source) awaitRewind() error {
 // a mirror, which continues at the end of each partition and counts what it has missed.
 func (r *source) rewindWarnings() []string {
 	_, tables := r.plugin.(connect.Describer)
-	if r.rewoundAt == 0 || tables || r.Plugin.Name == mirror.Plugin || r.Task.Now().Sub(time.Unix(r.rewoundAt, 0)) >= forkWarningTime {
+	if r.rewoundAt == 0 || tables || mirror.IsPlugin(r.Plugin.Name) || r.Task.Now().Sub(time.Unix(r.rewoundAt, 0)) >= forkWarningTime {
 		return nil
 	}
 	if r.Plugin.Changes {

@@ -28,10 +28,10 @@ func (s *shell) mirrorCommand() *urfave.Command {
 		}
 	}
 	on := func(name, about string) urfave.Flag { return &urfave.BoolFlag{Name: name, Usage: about} }
-	const settings = "`millstream connect plugins mirror` lists the keys. Give a secret with --command-config or --set-file, or as a " +
-		"reference that the nodes resolve: 'password=${file:NAME}'."
+	const settings = "`millstream connect plugins mirror` lists the keys, and `… nats-mirror` those for NATS. Give a secret with " +
+		"--command-config or --set-file, or as a reference that the nodes resolve: 'password=${file:NAME}'."
 	return &urfave.Command{
-		Name: "mirror", Usage: "copy a Kafka or Millstream cluster so that every record keeps its offset, and cut over to the copy",
+		Name: "mirror", Usage: "copy a Kafka, Millstream or NATS cluster so that every record keeps its offset, and cut over to the copy",
 		Subcommands: []*urfave.Command{
 			command("add", "NAME [KEY=VALUE...]", "check a source, list what cannot be carried over, and start to copy it",
 				settings+"\nThe exit code is 7 if something will not be copied, or if the mirror is added but its tasks do not start.",

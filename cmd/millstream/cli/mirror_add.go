@@ -73,19 +73,19 @@ func (s *shell) newMirrorConfig(c *urfave.Context, what string, words []string) 
 	if err != nil {
 		return nil, err
 	}
-	if settings[keyBrokers] == nil {
-		return nil, usage("the mirror has no source").hint("--from kafka://HOST:9092")
+	if settings[keyBrokers] == nil && settings[keyServers] == nil {
+		return nil, usage("the mirror has no source").hint("--from kafka://HOST:9092, or --from nats://HOST:4222")
 	}
 	if err := s.extendExclusion(c, what, nil, settings); err != nil {
 		return nil, err
 	}
-	config := map[string]string{"connector.class": mirror.Plugin}
+	config := map[string]string{"connector.class": mirrorPlugin(settings)}
 	for key, v := range settings {
 		if v != nil {
 			config[key] = *v
 		}
 	}
-	if config["connector.class"] != mirror.Plugin {
+	if config["connector.class"] != mirrorPlugin(settings) {
 		return nil, usage("a mirror has no other connector.class").hint("millstream connect create")
 	}
 	return config, nil

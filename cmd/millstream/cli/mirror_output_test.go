@@ -125,9 +125,11 @@ func TestMirrorSettings(t *testing.T) {
 		"--registry http://r --set-file password=@password": "password=hush source.registry.url=http://r",
 		"--command-config @client --from b:2 username=bob": "bootstrap.servers=b:2 password=hush sasl.mechanism=plain " +
 			"security.protocol=sasl_ssl username=bob",
-		"--from kafka://ann:hush@a:1": "exit 2", "--from nats://a:1": "exit 2", "hush": "exit 2", "--topics=": "exit 2", "--rate fast": "exit 2",
+		"--from kafka://ann:hush@a:1": "exit 2", "--from mqtt://a:1": "exit 2", "hush": "exit 2", "--topics=": "exit 2", "--rate fast": "exit 2",
 		"--set-file hush": "exit 2", "--set-file password=@empty": "exit 1", "--set-file password=@missing": "exit 3",
 		"--command-config @kerberos": "exit 1",
+
+		"--from nats://a:1,tls://b:2": "url=nats://a:1,tls://b:2", "--from nats://ann:hush@a:1": "exit 2", "--from nats://a:1 --acls": "exit 2",
 	} {
 		var got []string
 		var said strings.Builder

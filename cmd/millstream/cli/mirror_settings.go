@@ -18,6 +18,7 @@ import (
 
 const (
 	keyBrokers = "bootstrap.servers"
+	keyServers = "url" // of a mirror of NATS
 	keyListed  = "source.topics"
 	keyExclude = "source.topics.exclude"
 
@@ -35,7 +36,7 @@ var mirrorKeys = map[string]string{
 
 func mirrorSettingFlags() []urfave.Flag {
 	return []urfave.Flag{
-		&urfave.StringFlag{Name: "from", Usage: "the brokers of the source, as `kafka://HOST:PORT`, or several with commas"},
+		&urfave.StringFlag{Name: "from", Usage: "the source, as `kafka://HOST:PORT`, nats://HOST:PORT or tls://HOST:PORT; several with commas"},
 		&urfave.StringFlag{Name: "command-config", Usage: "`FILE` with the TLS and SASL properties of a Kafka client of the source"},
 		&urfave.StringSliceFlag{Name: "set-file", Usage: "take a setting from a local file, as `KEY=FILE`"},
 		&urfave.StringFlag{Name: "rate", Usage: "fetch at most `SIZE` per second from the source, such as 50MiB; 0 is no limit"},
@@ -136,12 +137,30 @@ func takeMirrorOptions(c *urfave.Context, set func(key, v string)) error {
 	if !c.IsSet("from") {
 		return nil
 	}
+	return takeSource(c, set)
+}
+
+func takeSource(c *urfave.Context, set func(key, v string)) error {
+	from := commaList(c.String("from"))
+	if len(from) > 0 && (strings.HasPrefix(from[0], "nats://") || strings.HasPrefix(from[0], "tls://")) {
+		if strings.Contains(c.String("from"), "@") {
+			return usage("--from has credentials, which everybody would see").
+				hint("username=NAME --set-file password=FILE, or --set-file with token=FILE or credentials=FILE")
+		}
+		for _, option := range []string{"command-config", "registry", "acls", "quotas"} {
+			if c.IsSet(option) {
+				return usage("--%s is not for a mirror of NATS", option).hint("`millstream connect plugins %s` lists its settings", mirror.NATSPlugin)
+			}
+		}
+		set(keyServers, strings.Join(from, ","))
+		return nil
+	}
 	var brokers []string
-	for _, broker := range commaList(c.String("from")) {
+	for _, broker := range from {
 		brokers = append(brokers, strings.TrimSuffix(strings.TrimPrefix(broker, "kafka://"), "/"))
 	}
 	if len(brokers) == 0 || strings.ContainsAny(strings.Join(brokers, ","), "/@?") {
-		return usage("--from takes kafka://HOST:PORT, or several with commas").
+		return usage("--from takes kafka://HOST:PORT or nats://HOST:PORT, or several with commas").
 			hint("for a Millstream cluster, its Kafka listener; for TLS and credentials, --command-config")
 	}
 	set(keyBrokers, strings.Join(brokers, ","))
@@ -160,14 +179,22 @@ func (s *shell) extendExclusion(c *urfave.Context, what string, was map[string]s
 			hint("take the topics out of that list, or choose them with --topics REGEX")
 	}
 	return s.callConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
-		keys, err := cl.Keys(ctx, mirror.Plugin)
+		keys, err := cl.Keys(ctx, cmp.Or(was["connector.class"], mirrorPlugin(settings)))
 		for _, k := range keys {
-			if extends(k.Name) && k.DefaultValue != nil {
-				settings[k.Name] = new(eitherPattern(cmp.Or(was[k.Name], *k.DefaultValue), *settings[k.Name]))
+			if before := cmp.Or(was[k.Name], *cmp.Or(k.DefaultValue, new(""))); extends(k.Name) && before != "" {
+				settings[k.Name] = new(eitherPattern(before, *settings[k.Name]))
 			}
 		}
 		return err
 	})
+}
+
+// mirrorPlugin returns the connector.class for the source of a new mirror.
+func mirrorPlugin(settings map[string]*string) string {
+	if settings[keyServers] != nil {
+		return mirror.NATSPlugin
+	}
+	return mirror.Plugin
 }
 
 func isExtended(c *urfave.Context, key string) bool {

@@ -35,7 +35,7 @@ func All() *worker.Config {
 			http.Source(), http.Sink(), http.Webhook(), opensearch.Sink(), influxdb.Sink(), graphite.Sink(),
 			postgres.Source(), mysql.Source(), sql.Source(dialects...), sql.Sink(dialects...), mongodb.Source(), mongodb.Sink(),
 			iceberg.Sink(), s3.Source(), s3.Sink(), kafka.Source(), kafka.Sink(), nats.Source(), nats.Sink(), mqtt.Source(), mqtt.Sink(),
-			redis.Source(), redis.Sink(), kafka.Mirror(),
+			redis.Source(), redis.Sink(), kafka.Mirror(), nats.Mirror(),
 		},
 		Transforms: []connect.Transform{expression.Expr()},
 	}

@@ -71,11 +71,7 @@ func (s *Service) createStream(r *request, name string) (any, error) {
 }
 
 func (s *Service) createTopic(r *request, w *wanted) error {
-	if config.CheckName(w.Name) != nil {
-		return errInvalidConfig.withText("stream name %.300q is not supported by Millstream: use 1 to %d of a-z, A-Z, 0-9, '_' and '-'",
-			w.Name, config.MaxNameBytes)
-	}
-	if err := w.settle(); err != nil {
+	if err := cmp.Or(checkStreamName(w.Name), w.settle()); err != nil {
 		return err
 	}
 	if err := s.checkReplicas(r, w); err != nil {

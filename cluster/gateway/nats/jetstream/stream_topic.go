@@ -66,7 +66,7 @@ func (w *wanted) topicSettings(o origin, old *streamView) map[string]*string {
 		settings[config.KeyMinCompactionLag] = number(wholeMs(w.Duplicates)) // message ids are read from the log again
 		settings[config.KeyDeleteRetentionMs] = number(config.Unbounded)     // the marker of a deleted key is a message
 	case old != nil && compactable(old.config):
-		for _, key := range []string{config.KeyCleanupPolicy, config.KeyKeepPerKey, config.KeyMinCompactionLag, config.KeyDeleteRetentionMs} {
+		for _, key := range compactionKeys {
 			settings[key] = nil
 		}
 	}

@@ -1,4 +1,4 @@
-package kafka
+package positions
 
 import (
 	"context"
@@ -7,32 +7,34 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// positionWriter lets the parts of a mirror wait until their source offsets are durable. Acked names only source partitions that
+// Writer lets the parts of a mirror wait until their source offsets are durable. Acked names only source partitions that
 // have advanced, so each request ends with an offset of the task's own source partition, which counts the requests.
-type positionWriter struct {
-	requests chan storeRequest
+type Writer struct {
+	Requests chan Request
 
 	// These belong to the goroutine that calls Read and Acked.
 	counter connect.Position
-	waiting []storeRequest
+	waiting []Request
 }
 
-type storeRequest struct {
+// Request is a call of Store, which Read takes from Writer.Requests.
+type Request struct {
 	positions []connect.Position
 	durable   chan struct{}
 	number    uint64
 }
 
-func newPositionWriter(t connect.Task, from connect.Resume) *positionWriter {
+// NewWriter continues the counter of the previous attempt.
+func NewWriter(t connect.Task, from connect.Resume) *Writer {
 	where := fmt.Sprint("task/", t.Number)
-	return &positionWriter{requests: make(chan storeRequest), counter: connect.Position{Where: where, At: from.Positions[where].At}}
+	return &Writer{Requests: make(chan Request), counter: connect.Position{Where: where, At: from.Positions[where].At}}
 }
 
-// store is site.Env.Store.
-func (w *positionWriter) store(ctx context.Context, positions ...connect.Position) error {
-	r := storeRequest{positions: positions, durable: make(chan struct{})}
+// Store blocks until the offsets are durable. It is safe for concurrent use.
+func (w *Writer) Store(ctx context.Context, positions ...connect.Position) error {
+	r := Request{positions: positions, durable: make(chan struct{})}
 	select {
-	case w.requests <- r:
+	case w.Requests <- r:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -44,8 +46,8 @@ func (w *positionWriter) store(ctx context.Context, positions ...connect.Positio
 	}
 }
 
-// records returns what Read returns for a request.
-func (w *positionWriter) records(r storeRequest) []connect.Record {
+// Records returns what Read returns for a request.
+func (w *Writer) Records(r Request) []connect.Record {
 	w.counter.At[0]++
 	r.number = w.counter.At[0]
 	w.waiting = append(w.waiting, r)
@@ -56,7 +58,8 @@ func (w *positionWriter) records(r storeRequest) []connect.Record {
 	return append(records, connect.Record{Position: w.counter})
 }
 
-func (w *positionWriter) acked(up []connect.Position) {
+// Acked is connect.Source.Acked.
+func (w *Writer) Acked(up []connect.Position) {
 	for _, p := range up {
 		for p.Where == w.counter.Where && len(w.waiting) > 0 && w.waiting[0].number <= p.At[0] {
 			close(w.waiting[0].durable)

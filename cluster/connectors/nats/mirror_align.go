@@ -1,0 +1,156 @@
+package nats
+
+// Removals are not in a stream's sequence of messages, so a mirror finds them by comparing: it lists what the original has below the end
+// of the copy, and the copy's stream removes the rest. A task does that when the counts differ, and a promotion always.
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/nats/jsapi"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	// maxListedDeletions is how many gaps a stream may have for the source to list them. Beyond that its messages are read instead.
+	maxListedDeletions = 1_000_000
+	spansAtOnce        = 10_000
+	// expirySlack covers the difference between this node's clock and that of the stream's leader here.
+	expirySlack = 2 * time.Second
+)
+
+// keptSpans returns the offsets below end at which the original has messages. ok is false if its description does not tell.
+func keptSpans(o *original, end record.Offset) (kept []stream.Span, ok bool) {
+	deleted, at := slices.Sorted(slices.Values(o.State.Deleted)), o.first()
+	if o.State.Msgs == 0 {
+		return nil, true
+	}
+	if uint64(o.end()-at) != o.State.Msgs+uint64(len(deleted)) {
+		return nil, false
+	}
+	for _, sequence := range append(deleted, o.State.LastSeq+1) {
+		gap := record.Offset(sequence) - 1
+		if gap < at || gap > o.end() {
+			return nil, false
+		}
+		if at < min(gap, end) {
+			kept = append(kept, stream.Span{From: at, To: min(gap, end)})
+		}
+		at = gap + 1
+	}
+	return kept, true
+}
+
+// align removes here what the original no longer has, and reports whether that is complete. With lacking it reads the whole stream if it
+// must, and passes on the offsets that only the original has.
+//
+// A bucket that lags is left as it is: the source may have replaced a value with one that is not copied yet, and the key would vanish.
+func (c *streamCopy) align(ctx context.Context, lacking func([]record.Offset) error) (complete bool, _ error) {
+	if err := c.look(ctx, c.original.State.NumDeleted <= maxListedDeletions); err != nil {
+		return false, err
+	}
+	kept, listed := keptSpans(c.original, c.end)
+	c.original.State.Deleted = nil
+	if c.topic.Compacted && c.original.end() > c.end {
+		return false, nil
+	}
+	start := min(c.original.first(), c.end)
+	var err error
+	switch {
+	case listed:
+		err = c.keep(ctx, stream.Span{To: c.end}, kept, lacking)
+	case lacking != nil:
+		err = c.keepRead(ctx, lacking)
+	default:
+		err = c.keep(ctx, stream.Span{To: start}, nil, nil)
+	}
+	if err == nil && start > 0 {
+		err = c.target.Logs.Trim(ctx, c.topic.Partition(0), start)
+	}
+	return listed || lacking != nil, err
+}
+
+// keepRead finds the kept offsets by reading the messages.
+func (c *streamCopy) keepRead(ctx context.Context, lacking func([]record.Offset) error) error {
+	var kept []stream.Span
+	for from, at := record.Offset(0), record.Offset(0); at < c.end; {
+		p, err := c.read(ctx, at, c.end)
+		if err != nil {
+			return err
+		}
+		for _, m := range p.messages {
+			kept = append(kept, stream.Span{From: m.offset(), To: m.offset() + 1})
+		}
+		if at = p.to; at == c.end || len(kept) >= spansAtOnce {
+			if err := c.keep(ctx, stream.Span{From: from, To: at}, kept, lacking); err != nil {
+				return err
+			}
+			from, kept = at, nil
+		}
+	}
+	return nil
+}
+
+// keep removes all records of a span but the kept ones. It owns kept.
+func (c *streamCopy) keep(ctx context.Context, whole stream.Span, kept []stream.Span, lacking func([]record.Offset) error) error {
+	for whole.From < whole.To {
+		a := stream.Align{Span: whole, Kept: kept}
+		if len(kept) > spansAtOnce {
+			a.To, a.Kept = kept[spansAtOnce].From, kept[:spansAtOnce]
+		}
+		removed, err := c.target.Streams.Align(ctx, c.topic, a)
+		if err != nil {
+			return err
+		}
+		whole.From = a.To
+		if l := removed.Lacking; l != nil && lacking != nil && len(l.Offsets) > 0 {
+			if err := lacking(l.Offsets); err != nil {
+				return err
+			}
+			if int64(len(l.Offsets)) < l.Records {
+				whole.From = l.Offsets[len(l.Offsets)-1] + 1
+			}
+		}
+		for len(kept) > 0 && kept[0].To <= whole.From {
+			kept = kept[1:]
+		}
+		if len(kept) > 0 {
+			kept[0].From = max(kept[0].From, whole.From)
+		}
+	}
+	return nil
+}
+
+// unexplained returns those of some offsets that the original still has, although the copy had no reason to remove them. It stops at limit.
+func (c *streamCopy) unexplained(ctx context.Context, offsets []record.Offset, limit int) (left []record.Offset, _ error) {
+	if c.original.config.Retention == jsapi.WorkQueuePolicy {
+		consumers, err := c.target.Streams.Consumers(ctx, c.topic)
+		if err != nil {
+			return nil, err
+		}
+		for _, here := range consumers {
+			offsets = slices.DeleteFunc(slices.Clone(offsets), func(o record.Offset) bool { return here.InUse && o < here.Delivered })
+		}
+	}
+	err := c.pager.each(ctx, offsets, func(m *message) bool {
+		if !expires(m, &c.original.config, c.task.Now().Add(expirySlack)) {
+			left = append(left, m.offset())
+		}
+		return len(left) < limit
+	})
+	return left, err
+}
+
+// expires reports whether the source removes a message by some time, for its age or its time to live.
+func expires(m *message, c *jsapi.StreamConfig, by time.Time) bool {
+	headers, _ := nats.ParseHeader(m.Header, nil)
+	value, age := string(nats.HeaderValue(headers, nats.HeaderTTL)), by.Sub(m.Time)
+	if ttl, ok := nats.ParseTTL(value); c.AllowMsgTTL && ok && ttl > 0 && age >= ttl {
+		return true
+	}
+	return c.MaxAge > 0 && age >= c.MaxAge && !(c.AllowMsgTTL && strings.EqualFold(value, "never"))
+}

@@ -1,0 +1,252 @@
+package nats
+
+// A promotion has three steps, and changes nothing that a task would not change before the last:
+//
+//  1. Wait until every copy has caught up, and the source has stood still for a second.
+//  2. Copy settings and consumers once more, remove what the source has removed, and check that nothing else is lacking.
+//  3. If the source has still not moved, promote each topic at the end that was compared. Otherwise go back to 1.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	defaultWait    = 30 * time.Second
+	standstillTime = time.Second
+	// forcedTimeout is how long a forced promotion waits for a connection, and ten times that for each stream.
+	forcedTimeout = 3 * time.Second
+)
+
+var promotionBackoff = backoff.Policy{Min: 50 * time.Millisecond, Max: 500 * time.Millisecond}
+
+// candidate is a topic that is about to be promoted.
+type candidate struct {
+	*streamCopy
+	stillSince time.Time
+	warnings   []string
+}
+
+// Promote implements mirror.Operator.
+func (m *mirrorTask) Promote(ctx context.Context, stored connect.Resume, r mirror.Promote) (done mirror.Promoted, err error) {
+	if r.Reverse || r.EndReverse {
+		return done, errors.New("a mirror of NATS has no way back, because nats-server would assign other sequences; promote without it, " +
+			"and forward new messages with the connector nats-sink if you need them there")
+	}
+	if m.site, err = newSite(m.task, stored); err != nil {
+		return done, err
+	}
+	topics := m.site.chosen(r.Topics)
+	if len(topics) == 0 {
+		return done, fmt.Errorf("the mirror has no topic; `millstream mirror status %s` says why", m.task.Connector)
+	}
+	var candidates []*candidate
+	for _, t := range topics {
+		if t.Mirrored() {
+			candidates = append(candidates, &candidate{streamCopy: m.site.newCopy(t)})
+		}
+	}
+	if r.Force {
+		done.Warnings = m.prepareForced(ctx, candidates, topics)
+	} else if err := m.prepare(ctx, candidates, topics, r); err != nil {
+		return done, err
+	}
+	for _, t := range topics {
+		promoted := mirror.PromotedTopic{Name: t.Name, Already: !t.Mirrored(), LagRecords: -1}
+		if i := slices.IndexFunc(candidates, func(c *candidate) bool { return c.topic.ID == t.ID }); i >= 0 {
+			if err := candidates[i].promote(ctx, r.Force, &promoted); err != nil {
+				return done, err
+			}
+			done.Warnings = slices.Concat(done.Warnings, candidates[i].warnings, mirrorstatus.LossWarnings(stored.Positions, []mirror.Topic{t}))
+		}
+		if is, _ := m.site.target.Logs.Topic(t.Name); is.Promotion != nil {
+			promoted.Cut, promoted.Forced = []int64{int64(is.Promotion.Cut[0])}, is.Promotion.Forced
+		}
+		done.Topics = append(done.Topics, promoted)
+	}
+	return done, nil
+}
+
+func (c *candidate) promote(ctx context.Context, forced bool, result *mirror.PromotedTopic) error {
+	p := mirror.Promotion{Forced: forced}
+	if !forced {
+		p.Cut = []record.Offset{c.end}
+	}
+	// The request waits for the stream to have indexed the copy, which it would otherwise take for new messages, and republish.
+	if _, err := c.target.Streams.Count(ctx, c.topic); err != nil && !forced {
+		return err
+	}
+	if last := mirror.LastKnown(c.stored, []mirror.Topic{c.topic}, c.task.Now()); !c.proven.IsZero() {
+		result.LagRecords = int64(c.original.end() - c.end)
+	} else if len(last) > 0 && !last[0].Checked.IsZero() {
+		result.LagRecords, result.LagKnownMs = last[0].LagRecords, last[0].Checked.UnixMilli()
+	}
+	return c.target.Logs.Promote(ctx, c.topic, p)
+}
+
+// prepare takes the first two steps.
+func (m *mirrorTask) prepare(ctx context.Context, candidates []*candidate, topics []mirror.Topic, r mirror.Promote) (err error) {
+	const unlessForced = "no topic is promoted, unless you add --force"
+	if ctx, m.stop, err = m.site.connect(ctx, &m.connection); err != nil {
+		return fmt.Errorf("%w; if the source is lost, add --force to the command", err)
+	}
+	if beyond, err := m.site.lookBeyondCuts(ctx, topics); err != nil || len(beyond) > 0 {
+		return fmt.Errorf("%w; %s", cmp.Or(err, errors.New(strings.Join(beyond, "; "))), unlessForced)
+	}
+	deadline := m.task.Now().Add(max(cmp.Or(time.Duration(r.WaitMs)*time.Millisecond, defaultWait), 2*standstillTime))
+	each := func(step func(*candidate, context.Context) error) (first error) {
+		for _, c := range candidates {
+			if err := step(c, ctx); err != nil {
+				first = cmp.Or(first, fmt.Errorf("stream %s: %w", c.topic.Name, err))
+			}
+		}
+		return first
+	}
+	for try := 0; ; try++ {
+		late := m.task.Now().After(deadline)
+		if err = each((*candidate).checkStill); err == nil && len(r.Topics) == 0 && len(candidates) > 0 {
+			err = m.checkAllCopied(ctx)
+		}
+		if err == nil {
+			err = each((*candidate).finish)
+		}
+		if err == nil {
+			err = each((*candidate).checkStill)
+		}
+		if s, isStop := errors.AsType[stop](err); err == nil {
+			return nil
+		} else if late || isStop && s.Cause != causeTruncated || promotionBackoff.Wait(ctx, try) != nil {
+			return fmt.Errorf("%w; %s", err, unlessForced)
+		}
+	}
+}
+
+func (m *mirrorTask) checkAllCopied(ctx context.Context) error {
+	names, err := m.site.uncopied(ctx)
+	if err == nil && len(names) > 0 {
+		err = fmt.Errorf("stream %s is not copied, and `millstream mirror status %s` says why; exclude it, or name the topics to promote",
+			names[0], m.task.Connector)
+	}
+	return err
+}
+
+// inspect brings both ends up to date, and examines the copy if it has moved.
+func (c *candidate) inspect(ctx context.Context) error {
+	if checkpoint, _ := mirror.StoredCheckpoint(c.stored, c.topic.Partition(0)); checkpoint.Stop != (mirror.Stop{}) {
+		return stop(checkpoint.Stop)
+	}
+	end, err := c.endOf(ctx, c.topic)
+	if err == nil && !c.proven.IsZero() && end == c.end {
+		err = c.look(ctx, false)
+	} else if err == nil {
+		c.stillSince, err = c.task.Now(), c.examine(ctx, end)
+	}
+	if err != nil {
+		c.proven = record.TopicID{}
+	}
+	return err
+}
+
+func (c *candidate) checkStill(ctx context.Context) error {
+	switch err := c.inspect(ctx); {
+	case errors.Is(err, errNoStream):
+		return stopped("%v; delete the topic here", err)
+	case err != nil:
+		return err
+	case c.original.end() > c.end:
+		return fmt.Errorf("it is copied up to sequence %d of %d; stop its publishers and schedules, and see `millstream mirror status %s`",
+			c.end, c.original.end(), c.task.Connector)
+	case c.task.Now().Sub(c.stillSince) < standstillTime:
+		return errors.New("it still gets messages at the source; stop its publishers and schedules")
+	}
+	return nil
+}
+
+// finish is the second step. It carries out what it can, and returns all that is wrong.
+func (c *candidate) finish(ctx context.Context) error {
+	compared := c.end
+	ofSettings := c.copySettings(ctx)
+	// The consumers come before the removals: a message that is acknowledged in between is then removed, and not delivered again.
+	r, ofConsumers := c.consumerCopies(func(context.Context, ...connect.Position) error { return nil }).copyAll(ctx)
+	if len(r.failures) > 0 {
+		ofConsumers = errors.New(strings.Join(r.failures, "; "))
+	}
+	c.warnings = slices.Concat(r.warnings, consumerWarnings(c.topic.Name, r.copied))
+	var lacking []record.Offset
+	complete, ofRemovals := c.align(ctx, func(offsets []record.Offset) (err error) {
+		if len(lacking) == 0 {
+			lacking, err = c.unexplained(ctx, offsets, 1)
+		}
+		return err
+	})
+	switch {
+	case ofRemovals != nil:
+	case !complete:
+		ofRemovals = fmt.Errorf("it has messages after sequence %d at the source, so its deletions are not compared", compared)
+	case len(lacking) > 0:
+		ofRemovals = stopped("the copy lacks the message with sequence %d, and perhaps others; to copy it anew, run `millstream topic delete %s`",
+			lacking[0]+1, c.topic.Name)
+	}
+	if dropped := c.original.droppedWarning(); dropped != "" {
+		c.warnings = append(c.warnings, "stream "+c.topic.Name+": "+dropped)
+	}
+	if c.original.config.AllowMsgSchedules {
+		c.warnings = append(c.warnings, fmt.Sprintf("the schedules of stream %s now fire here, and go on at the source until you delete it "+
+			"there; a repeating one may fire once early if its last message was removed before the copy", c.topic.Name))
+	}
+	return errors.Join(ofSettings, ofConsumers, ofRemovals)
+}
+
+func consumerWarnings(name string, copied []originalConsumer) (all []string) {
+	for _, o := range copied {
+		if o.Waiting > 0 || o.PushBound {
+			all = append(all, fmt.Sprintf("consumer %s of stream %s still has clients at the source; what they acknowledge from now on is "+
+				"delivered here too", o.Name, name))
+		}
+		if o.AckPending > 0 {
+			all = append(all, fmt.Sprintf("consumer %s of stream %s had unacknowledged messages (%d), so it repeats from sequence %d on",
+				o.Name, name, o.AckPending, o.next()+1))
+		}
+	}
+	return all
+}
+
+// prepareForced does of the second step what the source allows, and turns the rest into warnings.
+func (m *mirrorTask) prepareForced(ctx context.Context, candidates []*candidate, topics []mirror.Topic) (warnings []string) {
+	const stale = "it may lack messages, have some that were deleted or acknowledged, and its consumers may repeat some"
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	impatient := time.AfterFunc(forcedTimeout, cancel)
+	ctx, end, err := m.site.connect(ctx, &m.connection)
+	if m.stop = end; err == nil {
+		_, err = m.site.source.names(ctx)
+	}
+	if impatient.Stop(); err != nil {
+		return []string{fmt.Sprintf("the source does not respond (%v), so each stream is as it was last copied: %s", err, stale)}
+	}
+	for _, c := range candidates {
+		limited, cancel := context.WithTimeout(ctx, 10*forcedTimeout)
+		err := c.inspect(limited)
+		if err == nil {
+			err = c.finish(limited)
+		}
+		if cancel(); err != nil {
+			c.warnings = append(c.warnings, fmt.Sprintf("stream %s is promoted as it is, so %s: %v", c.topic.Name, stale, err))
+		}
+	}
+	if warnings, err = m.site.lookBeyondCuts(ctx, topics); err != nil {
+		warnings = append(warnings, "the streams that were promoted before cannot be checked: "+err.Error())
+	}
+	return warnings
+}
