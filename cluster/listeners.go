@@ -52,7 +52,7 @@ func (m *Member) serveClients(context.Context) error {
 	m.serveGRPC()
 	nats := listeners.NATSConfig{
 		Self: m.id.member, Router: m.router, Port: m.port, Calls: m.calls, Ahead: m.clocks.Ahead, Table: m.table.Load, Events: m.streams,
-		Advertised: m.config.AdvertisedNATS, Optional: m.config.NATSOptional, Origins: m.config.NATSWebSocketOrigins,
+		Advertised: m.config.AdvertisedNATS, Optional: m.config.NATSOptional, Origins: m.config.NATSWebSocketOrigins, Inner: m.cluster,
 	}
 	if m.config.linked() {
 		nats.Cluster, nats.LinkAddress = m.id.cluster, m.linkAddress

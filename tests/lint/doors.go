@@ -96,6 +96,7 @@ var doors = map[string][]string{
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"partition/config", "partition/queue", "partition/stream", "proto/access", "proto/fault", "proto/nats", "proto/nats/jsapi",
 		"proto/nats/mapping", "proto/nats/schedule", "proto/record",
+		"cluster/internal/streamarchive", "cluster/mirror", "partition/placement", // a restore, which it authorizes by the port's ACLs
 	},
 	"cluster/gateway/grpc": {
 		"cluster/gateway/internal/unsent", "cluster/gateway/internal/places",

@@ -5,6 +5,9 @@ package real
 import (
 	"os/exec"
 	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/millstream-io/millstream/tests/harness"
 )
@@ -19,5 +22,18 @@ func (s *featureSite) expectMirrorsToWait() {
 	out, err := add.CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "the upgrade is held open") {
 		s.t.Errorf("a mirror during the hold: %v\n%s", err, out)
+	}
+	add = exec.Command(harness.Binary(s.t), "mirror", "add", "old", "--from", "nats://"+source.NATS(), "--http", s.node().HTTP())
+	if out, err = add.CombinedOutput(); err == nil || !strings.Contains(string(out), "the upgrade is held open") {
+		s.t.Errorf("a mirror of NATS during the hold: %v\n%s", err, out)
+	}
+	conn, err := nats.Connect(s.node().NATS())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer conn.Close()
+	m, err := conn.Request("$JS.API.STREAM.RESTORE.restored", []byte(`{"config":{"name":"restored"}}`), time.Minute)
+	if err != nil || !strings.Contains(string(m.Data), "the upgrade is held open") {
+		s.t.Errorf("the restore of a stream during the hold: %v, %+v", err, m)
 	}
 }

@@ -19,6 +19,7 @@ var formatGates = map[string]func(*placement.Table) error{
 	"cluster/backup/archive partialVersion 2":                   meta.KnowPartialBackups,
 	"cluster/connectors/iceberg/internal/table ledgerVersion 1": meta.KnowTables,
 	"cluster/internal/lake pointerVersion 1":                    meta.KnowTables,
+	"cluster/internal/streamarchive archiveVersion 1":           meta.KnowStreamCopies,
 	"cluster/internal/workerapps optionsVersion 2":              meta.KnowWaitingMessages,
 	"partition/queue missedRowVersion 3":                        meta.KnowLosses,
 	"partition/stream dueVersion 1":                             meta.KnowPublishing,

@@ -8,16 +8,21 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/nats"
 	natsactors "github.com/millstream-io/millstream/cluster/gateway/nats/actorapi"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/internal/calls"
 	"github.com/millstream-io/millstream/cluster/internal/probe"
+	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/cluster/security/audit"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	natsproto "github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // NewRouter creates the router of core NATS subjects; nil without a NATS listener. post sends to the router of another node.
@@ -56,6 +61,7 @@ type NATSConfig struct {
 	Ahead  func(time.Time) time.Duration // see clocks.Tracker.Ahead
 	Table  func() *placement.Table
 	Events jetstream.Events
+	Inner  broker.Inner // for restores
 
 	Cluster, LinkAddress string // empty on a node that no other can join
 	Advertised           string // empty: derived from the listener and the link
@@ -102,6 +108,7 @@ func (s *Set) ServeNATS(c NATSConfig) error {
 		Logger: s.c.Logger, Now: s.c.Now, Unstored: s.c.Metrics.Unstored, Quotas: o.Security.Quotas,
 		Requests: budget.Requests, Responses: budget.Responses, Ahead: c.Ahead, Events: c.Events,
 		KnowConsumerFeatures: func() error { return meta.KnowConsumerFeatures(c.Table()) },
+		Restores:             c.restores(s.c.Protection.Note),
 	}
 	if o.Security.Authenticator != nil {
 		o.Rules, streams.Unguarded, streams.Allows = port, c.Port, s.c.Protection.Allows
@@ -139,4 +146,21 @@ func reachable(listens, link string) string {
 		return ""
 	}
 	return listens
+}
+
+// restores lets the gateway write topics as a mirror does. The gateway checks the ACLs.
+func (c NATSConfig) restores(note func(audit.Event)) *jetstream.Restores {
+	target := runner.MirrorCluster(runner.Attempt{Port: c.Inner, Task: connect.Task{Connector: placement.StreamRestore}})
+	return &jetstream.Restores{
+		Logs: target.(mirror.Provider).MirrorTarget().Logs, Self: c.Self, Know: func() error { return meta.KnowStreamCopies(c.Table()) },
+		Audit: func(who caller.Who, topic string, err error) {
+			if p := who.Principal; p != nil {
+				e := audit.Event{Kind: audit.Changed, User: p.Name, Door: p.Door, Remote: who.Remote, Operation: "restore stream"}
+				if e.Resource, e.Name = "topic", topic; err != nil {
+					e.Error = fmt.Sprintf("%.500s", err)
+				}
+				note(e)
+			}
+		},
+	}
 }

@@ -24,6 +24,8 @@ var operations = []operation{
 	{"STREAM.INFO.", "stream_info", access.Describe, (*Service).inspectStream},
 	{"STREAM.PURGE.", "stream_purge", access.Delete, (*Service).purgeStream},
 	{"STREAM.LEADER.STEPDOWN.", "stream_leader_stepdown", access.Describe, (*Service).stepDownStream},
+	{"STREAM.SNAPSHOT.", "stream_snapshot", access.Read, (*Service).backUpStream},
+	{"STREAM.RESTORE.", "stream_restore", 0, (*Service).restoreStream},
 	{"STREAM.MSG.GET.", "stream_msg_get", access.Read, (*Service).getMessage},
 	{"STREAM.MSG.DELETE.", "stream_msg_delete", access.Delete, (*Service).deleteMessage},
 }

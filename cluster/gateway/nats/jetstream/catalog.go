@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/nats"
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
@@ -147,7 +148,7 @@ func (s *Service) current() *catalog {
 	}
 	c := &catalog{version: version, byName: make(map[string]*streamView, len(old.byName)), mirrors: map[string][]*streamView{}}
 	for _, t := range s.unguarded.Topics(caller.Local("nats")) {
-		if t.Internal {
+		if t.Internal || t.Mirror == placement.StreamRestore {
 			continue
 		}
 		st := old.byName[streamName(t.Name)]

@@ -50,6 +50,8 @@ type Options struct {
 	Events Events
 	// KnowConsumerFeatures is the function of package meta on the newest metadata. Nil: every node knows them.
 	KnowConsumerFeatures func() error
+
+	Restores *Restores // nil: streams cannot be restored
 }
 
 // Loss says why a stream did not store a publish.
@@ -91,6 +93,8 @@ type Service struct {
 	unstored  func(Loss)
 
 	consumers *consumers
+	restores  *Restores
+	transfers sync.Map // by a transfer's id, by transferSlot, and by restoring
 
 	knowConsumerFeatures func() error
 	captures             chan *advisory // waiting for a stream that stores them
@@ -141,6 +145,9 @@ func New(port Port, sender router.Sender, o Options) *Service {
 	}
 	s.startAdvisories(&o)
 	s.consumers = newConsumers(s)
+	if s.restores = o.Restores; s.restores != nil {
+		s.spawn(s.tendCopies)
+	}
 	return s
 }
 

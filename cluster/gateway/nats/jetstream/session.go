@@ -56,6 +56,8 @@ func (c *session) serveOwn(m *nats.Message) bool {
 		return c.s.consumers.next(c, m)
 	case hasPrefix(m.Subject, flowPrefix):
 		return c.s.consumers.flow(c, m)
+	case hasPrefix(m.Subject, transferPrefix):
+		return c.serveTransfer(m)
 	case hasPrefix(m.Subject, apiPrefix):
 		c.request(m)
 		return true
