@@ -27,8 +27,8 @@ type Streams interface {
 	// Prefix returns the part of a topic's subjects that its keys omit.
 	Prefix(t Topic) string
 
-	// Count returns how many records a stream has.
-	Count(ctx context.Context, t Topic) (int64, error)
+	// Count returns how many records a stream has, and their bytes as max_bytes counts them.
+	Count(ctx context.Context, t Topic) (records, bytes int64, _ error)
 	// Read returns some of a stream's records from an offset on, and none at its end.
 	Read(ctx context.Context, t Topic, from record.Offset, limit int) ([]record.Record, error)
 	// Align removes what the original no longer has. Error: ErrNotMirrored.

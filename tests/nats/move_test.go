@@ -26,6 +26,14 @@ import (
 // sourceVariable makes the test binary a nats-server that can be killed. It has the address and the directory.
 const sourceVariable = "MILLSTREAM_TEST_NATS_SERVER"
 
+// onlyReads is what docs/connectors/nats-mirror.md gives the mirror's user.
+var onlyReads = &natsd.Permissions{
+	Subscribe: &natsd.SubjectPermission{Allow: []string{"_INBOX.>"}},
+	Publish: &natsd.SubjectPermission{
+		Allow: []string{"$JS.API.STREAM.NAMES", "$JS.API.STREAM.INFO.*", "$JS.API.STREAM.MSG.GET.*", "$JS.API.CONSUMER.LIST.*"},
+	},
+}
+
 func init() {
 	address, dir, isSource := strings.Cut(os.Getenv(sourceVariable), " ")
 	if !isSource {
@@ -33,14 +41,14 @@ func init() {
 	}
 	s, err := natsd.NewServer(&natsd.Options{
 		Host: "127.0.0.1", Port: int(netip.MustParseAddrPort(address).Port()), NoLog: true, JetStream: true, StoreDir: dir,
-		Username: "mover", Password: "secret-word",
+		Users: []*natsd.User{{Username: "app", Password: "app"}, {Username: "mover", Password: "secret-word", Permissions: onlyReads}},
 	})
 	if err != nil {
 		panic(err)
 	}
 	s.Start()
 	s.ReadyForConnections(limit)
-	if conn, err := nats.Connect("", nats.InProcessServer(s), nats.UserInfo("mover", "secret-word")); err == nil {
+	if conn, err := nats.Connect("", nats.InProcessServer(s), nats.UserInfo("app", "app")); err == nil {
 		_, _ = conn.Subscribe("clients", func(m *nats.Msg) { _ = m.Respond([]byte(strconv.Itoa(s.NumClients()))) })
 	}
 	_, _ = os.Stdin.Read(make([]byte, 1)) // until the test is gone
@@ -64,7 +72,7 @@ func newMove(t *testing.T, n int) *move {
 	if err := m.nodes.found(); err != nil {
 		t.Fatal(err)
 	}
-	m.there = connected(t, m.address, nats.UserInfo("mover", "secret-word"), nats.RetryOnFailedConnect(true))
+	m.there = connected(t, m.address, nats.UserInfo("app", "app"), nats.RetryOnFailedConnect(true))
 	m.here = connected(t, m.nodes.addresses[n-1], nats.IgnoreDiscoveredServers())
 	m.there.until("the source is up", m.there.conn.IsConnected)
 	return m
@@ -276,6 +284,22 @@ func TestMoveFailures(t *testing.T) {
 	m.killSource()
 	m.says(0, "mirror promote old --force", "the source does not respond")
 	m.here.equal("after a forced promotion", m.here.send("deleted.a", ""), 4)
+}
+
+// Goal: max_bytes removes nothing at the promotion. Method: a full work queue in memory, whose bytes nats-server counts differently.
+func TestMoveFullStreamInMemory(t *testing.T) {
+	m := newMove(t, 1)
+	c := jetstream.StreamConfig{Name: "s", Storage: jetstream.MemoryStorage, Retention: jetstream.WorkQueuePolicy, MaxBytes: 1000}
+	c = m.there.newStream(c).CachedInfo().Config
+	m.there.sendMany("s.a", 100)
+	m.says(0, m.add(""))
+	m.says(0, "mirror status old --wait 2m")
+	m.says(1, "mirror promote old --wait 1s", "max_bytes would remove")
+	c.MaxBytes = 2000
+	_, err := m.there.js.UpdateStream(t.Context(), c)
+	m.there.ok(err)
+	m.says(0, "mirror promote old")
+	m.here.sameAs(m.there, "s")
 }
 
 // Goal: a source that has lost its last messages and has got others is noticed. Method: its directory goes back to an earlier copy.

@@ -75,7 +75,6 @@ func (f *follower) run(ctx context.Context) {
 		}
 		before := f.now.CopiedBytes
 		progressed, err := f.step(ctx)
-		<-f.turns
 		f.publish(err)
 		if f.throttle(ctx, int(f.now.CopiedBytes-before)) != nil {
 			return
@@ -112,7 +111,9 @@ func (f *follower) publish(err error) {
 	f.published.Store(&s)
 }
 
+// step ends the follower's turn.
 func (f *follower) step(ctx context.Context) (progressed bool, err error) {
+	defer func() { <-f.turns }()
 	t, exists := f.site.target.Logs.Topic(f.name)
 	switch {
 	case exists && f.site.owns(t) && !t.Mirrored():
@@ -356,7 +357,7 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	if began.Before(f.alignAt) {
 		return nil
 	}
-	count, err := f.site.target.Streams.Count(ctx, c.topic)
+	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
 	lag := int64(c.original.end() - c.end)
 	if err != nil || count+lag <= int64(c.original.State.Msgs) && c.original.first() <= f.trimmed {
 		return err

@@ -84,7 +84,7 @@ func (c *candidate) promote(ctx context.Context, forced bool, result *mirror.Pro
 		p.Cut = []record.Offset{c.end}
 	}
 	// The request waits for the stream to have indexed the copy, which it would otherwise take for new messages, and republish.
-	if _, err := c.target.Streams.Count(ctx, c.topic); err != nil && !forced {
+	if _, _, err := c.target.Streams.Count(ctx, c.topic); err != nil && !forced {
 		return err
 	}
 	if last := mirror.LastKnown(c.stored, []mirror.Topic{c.topic}, c.task.Now()); !c.proven.IsZero() {
@@ -205,7 +205,16 @@ func (c *candidate) finish(ctx context.Context) error {
 		c.warnings = append(c.warnings, fmt.Sprintf("the schedules of stream %s now fire here, and go on at the source until you delete it "+
 			"there; a repeating one may fire once early if its last message was removed before the copy", c.topic.Name))
 	}
-	return errors.Join(ofSettings, ofConsumers, ofRemovals)
+	return errors.Join(ofSettings, ofConsumers, cmp.Or(ofRemovals, c.checkFits(ctx)))
+}
+
+// checkFits rejects a copy that max_bytes would cut at the promotion. A stream in memory counts fewer bytes for a message at the source.
+func (c *candidate) checkFits(ctx context.Context) error {
+	_, bytes, err := c.target.Streams.Count(ctx, c.topic)
+	if most := c.original.config.MaxBytes; err == nil && most > 0 && bytes > most {
+		return fmt.Errorf("its messages count as %d bytes here, so max_bytes would remove the oldest; raise it at the source", bytes)
+	}
+	return err
 }
 
 func consumerWarnings(name string, copied []originalConsumer) (all []string) {

@@ -85,9 +85,9 @@ func askStream[Q, A any](ctx context.Context, m mirrorStreams, t mirror.Topic, u
 }
 
 // Count implements mirror.Streams.
-func (m mirrorStreams) Count(ctx context.Context, t mirror.Topic) (int64, error) {
+func (m mirrorStreams) Count(ctx context.Context, t mirror.Topic) (records, bytes int64, _ error) {
 	d, err := askStream(ctx, m, t, ReadTopic, m.Port.DescribeStream, stream.Describe{})
-	return d.Records, err
+	return d.Records, d.Bytes, err
 }
 
 // Read implements mirror.Streams.
