@@ -48,7 +48,7 @@ func healthOf(s client.ClusterState) []check {
 		level := health.Level(min(max(k.Level, int(health.Well)), int(health.Bad)))
 		found := check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)}
 		// It does not affect the cluster's service: its level is that of the cluster, which decides the exit code.
-		if slices.Contains([]string{"workers", "connector", "query", "readers", "files", "application", "queue", "mirror"}, k.Name) {
+		if slices.Contains([]string{"workers", "connector", "query", "readers", "files", "application", "queue", "stream", "mirror"}, k.Name) {
 			found.State, found.advisory = checkWarn, true
 		}
 		e.checks = append(e.checks, found)
