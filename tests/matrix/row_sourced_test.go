@@ -48,15 +48,12 @@ func (s *sourced) createInputs() error {
 
 func (s *sourced) create() error { return s.resume() }
 
-func (s *sourced) pause() error {
-	return s.configure(jetstream.StreamConfig{Name: s.target(), Subjects: []string{s.target()}})
-}
+// pause replaces the source with one that matches nothing.
+func (s *sourced) pause() error  { return s.copyOnly("nothing") }
+func (s *sourced) resume() error { return s.copyOnly("") }
 
-func (s *sourced) resume() error {
-	return s.configure(jetstream.StreamConfig{Name: s.target(), Sources: []*jetstream.StreamSource{{Name: s.name}}})
-}
-
-func (s *sourced) configure(c jetstream.StreamConfig) error {
+func (s *sourced) copyOnly(filter string) error {
+	c := jetstream.StreamConfig{Name: s.target(), Sources: []*jetstream.StreamSource{{Name: s.name, FilterSubject: filter}}}
 	return retry(s.ctx, func() error {
 		js, err := s.nats()
 		if err != nil {
