@@ -83,6 +83,8 @@ func (e *Engine) currentOutputs() *outputs {
 				add(all.byTopic, s.Source, !s.Derived)
 			} else if s.hasOwnTopic() {
 				add(all.owned, s.Source, true)
+			} else if len(all.vacated) > 0 && s.hasTypedRecords() {
+				delete(all.vacated, e.topicID(s.Topic))
 			}
 		}
 		e.outputs.Store(all)

@@ -90,3 +90,17 @@ func TestVacatedTopicIsRestored(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a sink does not wait for a topic that is declared again in a format whose records have their own types.
+func TestVacatedTopicWithTypedRecords(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do("CREATE TABLE p (id INT PRIMARY KEY, a INT) WITH (PARTITIONS = 1); DROP TABLE p")
+		if !statements.OwnTopicOf(w.m.SQL(), "p").Vacated {
+			t.Error("the topic is not vacated")
+		}
+		w.do("CREATE TABLE p (id INT PRIMARY KEY, a INT) WITH (KAFKA_TOPIC = 'p', KEY_FORMAT = 'JSON', VALUE_FORMAT = 'DEBEZIUM')")
+		if o := statements.OwnTopicOf(w.m.SQL(), "p"); o != nil {
+			t.Errorf("the output is %+v", o)
+		}
+	})
+}

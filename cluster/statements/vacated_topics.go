@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -23,6 +24,11 @@ const (
 func (s *source) isResult() bool { return s.Derived && !s.plainView() }
 
 func (s *source) describesTopic() bool { return s.isResult() || s.hasOwnTopic() }
+
+// hasTypedRecords reports whether a sink finds the types of a source's records without SQL: in the registry, or in change events.
+func (s *source) hasTypedRecords() bool {
+	return slices.Contains([]string{"AVRO", "PROTOBUF", "JSON_SR", sqlsource.DebeziumFormat}, s.ValueFormat)
+}
 
 // topicID returns "" for a missing topic.
 func (e *Engine) topicID(name string) string {

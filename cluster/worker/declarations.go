@@ -44,7 +44,8 @@ func (w *Worker) ownTopic(topic string) (*statements.Output, error) {
 	r := statements.OwnTopicOf(w.ports.SQL(), topic)
 	if r != nil && r.Vacated {
 		return nil, undeclaredError{fmt.Errorf("topic %s has no types any more, because SQL has dropped what described it: create that "+
-			"again with a list of columns, as a user who may write the topic; or set schema=infer, and build the sink's table again", topic)}
+			"again with a list of columns, as a user who may write the topic; or take the topic out of this sink, and give it one with "+
+			"schema=infer and a new table", topic)}
 	}
 	return r, nil
 }

@@ -270,8 +270,12 @@ func (t *target) noteLosses(e *edit) {
 			continue
 		}
 		text := fmt.Sprintf("differs from its source in the column %.100q, where the sink has %s", l.Column, l.What)
-		if l.What == columns.LostBytes {
+		switch l.What {
+		case columns.LostBytes:
 			text += t.bytesAdvice()
+		case columns.LostDouble:
+			text += ": to keep its digits, declare all fields of the topic in SQL, this one as a DECIMAL, set " + sqlSetting +
+				", and " + rebuildWords
 		}
 		t.Ledger.Warn(l.Column+" "+l.What, text)
 	}

@@ -322,9 +322,13 @@ func (k *sink) tombstoneWarnings() (all []string) {
 				name, sqlsource.LastingTombstonesMs))
 		}
 		if p.lacksDeletes { // also beside that one, since setting the offsets ends both
-			all = append(all, fmt.Sprintf("retention or compaction may have removed tombstones of topic %s before the sink read them, so the "+
+			text := fmt.Sprintf("retention or compaction may have removed tombstones of topic %s before the sink read them, so the "+
 				"target may keep deleted rows: raise delete.retention.ms or retention.ms, %s. To accept the target as it is, set those offsets "+
-				"unchanged instead", name, RebuildAdvice(k.Plugin.Name, k.name, name)))
+				"unchanged instead", name, RebuildAdvice(k.Plugin.Name, k.name, name))
+			if p.topic.Mirror != nil {
+				text += ". Transactions leave the same gaps in a mirrored topic, so do that if the sink was less than delete.retention.ms behind"
+			}
+			all = append(all, text)
 		}
 	}
 	slices.Sort(all)

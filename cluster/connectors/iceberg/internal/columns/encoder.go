@@ -58,11 +58,13 @@ const LostEmpty = "written null in place of an empty array or object"
 // LostBytes is the kind of Loss of a string that is stored as it is, and may stand for bytes.
 const LostBytes = "written text that may be base64, because the database has or had bytes there"
 
+// LostDouble is the kind of Loss of a number whose digits a double does not keep.
+const LostDouble = "rounded a number to a double"
+
 // The other kinds of Loss.
 const (
 	lostSpecial = "written null in place of NaN, an infinity or a zero date"
 	lostDigits  = "rounded a number to 18 decimal places"
-	lostDouble  = "rounded a number to a double: to keep its digits, declare the field as a decimal, and build the table again"
 	lostNanos   = "cut a time to microseconds"
 	lostRange   = "written null in place of a time after the year 290000"
 	lostShape   = "flattened an array that has several dimensions or does not start at 1"

@@ -42,7 +42,7 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 			value = floatOf(t.Kind, v.Tree)
 		}
 		if d, isDecimal := v.Tree.(data.Decimal); isDecimal && value.Set && !survivesDouble(d) {
-			e.lose(lostDouble)
+			e.lose(LostDouble)
 		}
 	case iceberg.Decimal:
 		return e.appendDecimal(dst, n, v)
