@@ -60,7 +60,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			return false, nil
 		}
 	}
-	dropChangedTypes(r, before.Value)
+	followTypes(r, before.Value)
 	return true, nil
 }
 

@@ -6,25 +6,32 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"unsafe"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// dropChangedTypes removes the columns that have got other values from change.HeaderTypes. A reader would decode their text as base64.
-func dropChangedTypes(r *connect.Record, was data.Value) {
+// followTypes updates change.HeaderTypes after a chain. It leaves out the columns that have got other values, since a reader would
+// decode their text as base64, and adds the new names of those that were renamed.
+func followTypes(r *connect.Record, was data.Value) {
 	i := slices.IndexFunc(r.Headers, change.IsTypesHeader)
 	if i < 0 {
 		return
 	}
-	var types map[string]string
-	if json.Unmarshal(r.Headers[i].Value, &types) != nil {
+	var former map[string]string
+	if json.Unmarshal(r.Headers[i].Value, &former) != nil {
 		return
 	}
-	count := len(types)
+	types := maps.Clone(former)
 	maps.DeleteFunc(types, func(column, _ string) bool { return hasNewValue(column, was, r.Value) })
-	if len(types) == count {
+	for column, name := range former {
+		for _, renamed := range newNames(column, was, r.Value) {
+			types[renamed] = name
+		}
+	}
+	if maps.Equal(types, former) {
 		return
 	}
 	if r.Headers = slices.Clone(r.Headers); len(types) == 0 {
@@ -32,6 +39,37 @@ func dropChangedTypes(r *connect.Record, was data.Value) {
 	} else {
 		r.Headers[i].Value, _ = json.Marshal(types) // text cannot fail
 	}
+}
+
+// newNames returns the other fields that have got a value of a column.
+func newNames(column string, was, is data.Value) (names []string) {
+	former := columnValues(was, column)
+	for _, row := range rowsOf(is) {
+		members, _ := row.Tree.(data.Object)
+		for _, m := range members {
+			if m.Name != column && slices.ContainsFunc(former[:], func(old any) bool { return isMoved(old, m.Value) }) {
+				names = append(names, m.Name)
+			}
+		}
+	}
+	return names
+}
+
+// isMoved compares addresses, because text may equal the base64 of other bytes. Short strings can share theirs, but are neither base64
+// nor NaN.
+func isMoved(old, tree any) bool {
+	const shortest = len("NaN")
+	switch old := old.(type) {
+	case string:
+		text, ok := tree.(string)
+		return ok && len(old) >= shortest && text == old && unsafe.StringData(text) == unsafe.StringData(old)
+	case []any:
+		list, ok := tree.([]any)
+		return ok && len(old) > 0 && len(list) == len(old) && &list[0] == &old[0]
+	case []byte, float32, float64: // not yet JSON, so the tree has its type
+		return reflect.TypeOf(old) == reflect.TypeOf(tree) && sameTree(old, tree)
+	}
+	return false
 }
 
 func hasNewValue(column string, was, is data.Value) bool {
@@ -44,11 +82,15 @@ func hasNewValue(column string, was, is data.Value) bool {
 	return false
 }
 
-// columnValues looks at both a row and an envelope, since a transform may turn one into the other.
-func columnValues(v data.Value, column string) (trees [3]any) {
+// rowsOf takes a value both as a row and as an envelope, since a transform may turn one into the other.
+func rowsOf(v data.Value) [3]data.Value {
 	before, _ := v.Field("before")
 	after, _ := v.Field("after")
-	for i, row := range []data.Value{v, before, after} {
+	return [...]data.Value{v, before, after}
+}
+
+func columnValues(v data.Value, column string) (trees [3]any) {
+	for i, row := range rowsOf(v) {
 		field, _ := row.Field(column)
 		trees[i] = field.Tree
 	}

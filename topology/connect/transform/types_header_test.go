@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Goal: ms-types keeps only the columns whose values are unchanged. Method: transforms of a row, and of its envelope.
+// Goal: ms-types names the columns whose values are unchanged. Method: transforms of a row, and of its envelope.
 func TestTypesHeader(t *testing.T) {
 	const both = `{"b":"bytes","f":"float"}`
 	row := data.Object{{Name: "b", Value: []byte{1}}, {Name: "f", Value: math.NaN()}, {Name: "hex", Value: "cafe"}}
@@ -18,7 +18,7 @@ func TestTypesHeader(t *testing.T) {
 		"Unwrap":                 both,
 		"MaskField ; fields=hex": both,
 		"ReplaceField ; exclude=b ; renames=hex:b": `{"f":"float"}`,
-		"ReplaceField ; renames=f:b,b:f":           "",
+		"ReplaceField ; renames=f:b,b:f":           `{"b":"float","f":"bytes"}`,
 	} {
 		headers := []record.Header{{Key: change.HeaderTypes, Value: []byte(both)}}
 		r := connect.Record{Topic: "t", Value: data.Value{Tree: row}, Headers: headers}
@@ -31,6 +31,30 @@ func TestTypesHeader(t *testing.T) {
 			got += string(h.Value)
 		}
 		if err != nil || got != want || string(headers[0].Value) != both {
+			t.Errorf("%s: got %s, %v, want %s", line, got, err, want)
+		}
+	}
+}
+
+// Goal: ms-types follows base64 that a sink renames, and not text that equals it. Method: the row is parsed JSON.
+func TestTypesHeaderOfRenamedText(t *testing.T) {
+	for line, want := range map[string]string{
+		"ReplaceField ; renames=b:pic":           `{"b":"bytes","pic":"bytes"}`,
+		"ReplaceField ; renames=b:t,t:b":         `{"t":"bytes"}`,
+		"ReplaceField ; renames=same:other":      `{"b":"bytes"}`,
+		"ReplaceField ; exclude=b ; renames=t:b": "",
+	} {
+		tree, err := data.ParseJSON([]byte(`{"b":"AP8Q","t":"abcd","same":"AP8Q"}`))
+		headers := []record.Header{{Key: change.HeaderTypes, Value: []byte(`{"b":"bytes"}`)}}
+		r := connect.Record{Topic: "t", Value: data.Value{Tree: tree}, Headers: headers}
+		if err == nil {
+			_, err = chainOf(t, line).Apply(&r)
+		}
+		var got string
+		for _, h := range r.Headers {
+			got += string(h.Value)
+		}
+		if err != nil || got != want {
 			t.Errorf("%s: got %s, %v, want %s", line, got, err, want)
 		}
 	}
