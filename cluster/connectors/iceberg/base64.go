@@ -1,8 +1,8 @@
 package iceberg
 
 // In plain JSON, bytes are base64, and the header change.HeaderTypes names their columns. A string that it does not name is text, unless
-// release 0.3.0 has captured it, or a transform has renamed its field. So the database decides, in a description that is newer than the
-// record:
+// release 0.3.0 has captured it, or a transform has taken its field out of the header. So the database decides, in a description that is
+// newer than the record:
 //
 //	the database has    the table has    the string
 //	text, or no hint    binary           needs another column type
@@ -44,15 +44,12 @@ func (t *target) doubtsHint(e *edit, row *columns.Row) bool {
 	return h.hasNewName(questions)
 }
 
-// warnOfGuesses is for a row that has been appended.
-func (t *target) warnOfGuesses(row *columns.Row) {
-	if len(t.encoder.Guessed) == 0 || !row.Captured {
-		return
-	}
+// warnOfGuesses is about the last encoded row.
+func (t *target) warnOfGuesses() {
 	for _, name := range t.encoder.Guessed {
 		t.Ledger.Warn("decoded "+name, fmt.Sprintf("has read values of the field %.100q as base64, although their records do not say that "+
-			"they are bytes. That is right if release 0.3.0 has captured them, or the source has renamed the field. If it had text then, "+
-			"encode those values as base64 in queries", name))
+			"they are bytes. That is right if release 0.3.0 has captured them. If the field had text then, or a transform has put text "+
+			"there, encode those values as base64 in queries", name))
 	}
 }
 

@@ -151,7 +151,9 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	if e.Value.Tree == nil && row.Key != nil && !e.topic.Stream && t.sink.task.Config[keyMode] == modeAuto {
 		t.Ledger.Warn("tombstones", "is appended to, so its topic's tombstones delete no rows: if they should, build it again with mode=upsert")
 	}
-	t.warnOfGuesses(&row)
+	if row.Captured {
+		t.warnOfGuesses()
+	}
 	if t.noteLosses(e); e.Op != "" && hasLostValues(e.exact) {
 		t.Ledger.Warn("exact", "has change events with values that their fields cannot hold, such as NaN; their header ms-exact is not stored")
 	}
@@ -226,7 +228,9 @@ func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, 
 	}
 	if plan.puts {
 		t.Put(t.row, t.encoder.Unsent)
-		t.noteLosses(e)
+		if t.noteLosses(e); len(t.encoder.Guessed) > 0 && e.captured && t.sink.task.Config["transforms"] != "" {
+			t.warnOfGuesses() // a transform may have put text under the name of bytes, which no snapshot corrects
+		}
 	}
 	return true, nil
 }
@@ -258,7 +262,8 @@ func (t *target) noteUndeclared(e *edit) {
 	leavesOut := t.sink.services.LeavesOut
 	if leavesOut != nil && e.StoredValue != nil && t.Ledger.Warnings[subjectUndeclared] == "" && leavesOut(e.topic.name, e.StoredValue) {
 		t.Ledger.Warn(subjectUndeclared, fmt.Sprintf("has the columns that SQL declares for topic %s, and so lacks other fields of its records, "+
-			"first at offset %d of partition %d. Unless they are of a dropped column, declare them with CREATE OR REPLACE, and %s",
+			"or decimal places, first at offset %d of partition %d. Unless they are of a dropped column, declare them with CREATE OR REPLACE, "+
+			"and %s",
 			e.topic.name, e.Place.Offset, e.Place.Number, rebuildWords))
 	}
 }

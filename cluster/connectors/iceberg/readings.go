@@ -85,3 +85,21 @@ func (t *target) dropFormerTopics() {
 		}
 	}
 }
+
+// Passed implements history.LateStarter. If records choose their tables, a new one is usual for a sink that has written others.
+func (s *sink) Passed(topics map[string]bool) {
+	s.passed = topics
+	for p, text := range s.receipts {
+		if text != "" && !isFixed(s.task.Config) {
+			delete(s.passed, p.Topic)
+		}
+	}
+}
+
+// warnOfLateStart is for a table that gets its first rows. The offsets may be a mirror's, a tool's, or those of another table.
+func (t *target) warnOfLateStart(topic string) {
+	if t.sink.passed[topic] {
+		t.Ledger.Warn("late "+topic, fmt.Sprintf("was begun after the sink's offsets had passed records of topic %s, and lacks their rows: %s",
+			topic, rebuildWords))
+	}
+}

@@ -48,6 +48,7 @@ type sink struct {
 	keyReading string
 
 	readings, receipts map[connect.Partition]string
+	passed             map[string]bool // the topics whose earlier records a new table lacks
 	topics             map[string]*topic
 	targets            map[iceberg.Name]*target
 	routes             map[string][]*target // by topic, unless a field routes
@@ -67,6 +68,7 @@ type topic struct {
 var (
 	_ connect.Holder        = (*sink)(nil)
 	_ connect.Skipper       = (*sink)(nil)
+	_ history.LateStarter   = (*sink)(nil)
 	_ history.ReceiptKeeper = (*sink)(nil)
 	_ history.RowKeeper     = (*sink)(nil)
 	_ history.Spreader      = (*sink)(nil)

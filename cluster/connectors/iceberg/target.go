@@ -163,6 +163,9 @@ func (t *target) hold(at *progress, first record.Offset) {
 	if !slices.Contains(t.topics, at.topic.name) {
 		t.topics = append(t.topics, at.topic.name)
 	}
+	if t.Ledger.Snapshot == 0 {
+		t.warnOfLateStart(at.topic.name)
+	}
 	if wait := t.sink.interval; !t.isWaiting {
 		if t.Ledger.Snapshot == 0 {
 			wait = min(wait, firstCommitTime)

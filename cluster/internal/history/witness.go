@@ -35,6 +35,12 @@ type RowKeeper interface {
 	FormerEnd(p connect.Partition) record.Offset
 }
 
+// LateStarter is a connect.Bookkeeper that warns if it begins a target after the sink has passed records.
+type LateStarter interface {
+	// Passed is called before Open, after Receipts, with the topics in which the sink continues after the start of a partition.
+	Passed(topics map[string]bool)
+}
+
 // ReceiptKeeper is a connect.Bookkeeper that can tell from a short text whether its target still has what it has written. The text is
 // committed with a partition's offset, and ends with its reading: when a user sets the offset, or the topic is recreated.
 type ReceiptKeeper interface {

@@ -131,6 +131,8 @@ func (b *budget) hasColumns(n *node, t row.Type) bool {
 		return false
 	case n.branches != nil:
 		return !slices.ContainsFunc(n.branches, func(branch *node) bool { return !b.hasColumns(branch, t) })
+	case n.t.Kind == row.Decimal && t.Kind == row.Decimal:
+		return n.t.Scale <= t.Scale
 	case n.t.Kind != t.Kind || !t.Nested(): // it is read whole, or rejected
 		return true
 	case t.Kind != row.Struct:

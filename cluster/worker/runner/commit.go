@@ -236,6 +236,13 @@ func (k *sink) publishReadings(ctx context.Context) error {
 		}
 		keeper.Receipts(k.receipts)
 	}
+	if starter, ok := b.(history.LateStarter); ok {
+		passed := map[string]bool{}
+		for _, p := range k.parts {
+			passed[p.topic.Name] = passed[p.topic.Name] || !p.atStart
+		}
+		starter.Passed(passed)
+	}
 	return nil
 }
 

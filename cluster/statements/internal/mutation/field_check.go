@@ -6,13 +6,14 @@ import (
 	"unsafe"
 
 	"github.com/millstream-io/millstream/proto/jsonscan"
+	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
 )
 
-// FieldCheck returns a test of whether the columns of a source hold all fields of a value that they can read, or nil if its format has
-// no others. The test is safe for concurrent use.
+// FieldCheck returns a test of whether the columns of a source hold all fields and decimal places of a value that they can read, or nil
+// if its format has no others. The test is safe for concurrent use.
 func FieldCheck(s source.Source, formats format.Formats) (covers func(value []byte) bool) {
 	spec, whole := s.ValueSpec(), row.Type{Kind: row.Struct}
 	for _, c := range s.Columns { // a value may repeat its key
@@ -45,7 +46,8 @@ type fieldNamingFormat interface {
 	HasColumns(s format.Spec, whole row.Type) func(value []byte) bool
 }
 
-// holdsNext consumes a JSON value, unless it has a member that is not null and that a type has no field for.
+// holdsNext consumes a JSON value, unless it has a member that is not null and that a type has no field for, or a number
+// that it would round.
 func holdsNext(t *row.Type, p *jsonscan.Scanner) bool {
 	switch first := p.Peek(); {
 	case first == '[' && t.Kind == row.Array:
@@ -60,10 +62,26 @@ func holdsNext(t *row.Type, p *jsonscan.Scanner) bool {
 				return false
 			}
 		}
+	case t.Kind == row.Decimal || t.Kind == row.Int || t.Kind == row.BigInt:
+		return hasPlacesFor(strings.Trim(p.Value(0), `"`), t.Scale)
 	default:
 		p.Value(0)
 	}
 	return true
+}
+
+// hasPlacesFor reports whether a scale holds a number without rounding. Any other text passes, since its reader judges it.
+func hasPlacesFor(number string, scale int) bool {
+	_, fraction, _ := strings.Cut(number, ".")
+	if len(fraction) <= scale && !strings.ContainsAny(number, "eE") {
+		return true
+	}
+	d, isNumber := data.ParseDecimal(number)
+	if !isNumber || d.Scale <= scale {
+		return true
+	}
+	_, isExact := d.Rescaled(scale)
+	return isExact
 }
 
 // partNamed returns the type of the ith member of an object, or nil.

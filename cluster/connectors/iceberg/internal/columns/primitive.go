@@ -70,9 +70,9 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 	return cell.Append(dst, value), nil
 }
 
-// decoded returns the bytes of a string in plain JSON, unless that is text.
+// decoded returns the bytes of a string in plain JSON, unless that is text. The header may lack empty bytes that were renamed.
 func (e *Encoder) decoded(text string, hint *data.Schema) ([]byte, bool) {
-	if !e.isBase64 && (e.isText || hint != nil && hint.Type != data.TypeBytes) {
+	if !e.isBase64 && (e.isText && text != "" || hint != nil && hint.Type != data.TypeBytes) {
 		return nil, false
 	}
 	if e.member != "" && e.types[e.member] != typeBytes && text != "" && !slices.Contains(e.Guessed, e.member) {
