@@ -41,7 +41,7 @@ func DeclarationOf(e *Engine, owner definition.Owner, topic string) (*Output, er
 	if err != nil {
 		return nil, err
 	}
-	output := &Output{Table: s.Table, Covers: mutation.FieldCheck(s, e.formats)}
+	output := &Output{Table: s.Table, Covers: mutation.FieldCheck(s, e.formats), Rounds: mutation.RoundingCheck(s, e.formats)}
 	output.Reader, output.Err = sql.NewRecordReader(s, e.formats)
 	next := &declarations{of: c, outputs: map[declarationKey]*Output{key: output}}
 	maps.Copy(next.outputs, known.outputs)

@@ -19,6 +19,8 @@ type Output struct {
 	// Covers reports whether the columns hold all fields of a value that Reader has read. It is set only for declared columns, since
 	// other producers may write their topic too.
 	Covers func(value []byte) bool
+	// Rounds reports whether Reader rounds a decimal of a record in a way that Covers does not see. It too is only for declared columns.
+	Rounds func(key, value []byte) bool
 	// Vacated means that SQL has written the topic, and no longer describes it. Only OwnTopicOf sets it, and then nothing else.
 	Vacated bool
 }
@@ -62,7 +64,7 @@ func (e *Engine) currentOutputs() *outputs {
 			}
 			r := &Output{Table: s.Table}
 			if r.Reader, r.Err = sql.NewRecordReader(s, e.formats); isDeclared {
-				r.Covers = mutation.FieldCheck(s, e.formats)
+				r.Covers, r.Rounds = mutation.FieldCheck(s, e.formats), mutation.RoundingCheck(s, e.formats)
 			}
 			to[s.Topic] = r
 		}
@@ -83,7 +85,7 @@ func (e *Engine) currentOutputs() *outputs {
 				add(all.byTopic, s.Source, !s.Derived)
 			} else if s.hasOwnTopic() {
 				add(all.owned, s.Source, true)
-			} else if len(all.vacated) > 0 && s.hasTypedRecords() {
+			} else if len(all.vacated) > 0 && s.hasTypedRecords() && e.mayWrite(s) {
 				delete(all.vacated, e.topicID(s.Topic))
 			}
 		}

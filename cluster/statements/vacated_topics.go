@@ -30,6 +30,11 @@ func (s *source) hasTypedRecords() bool {
 	return slices.Contains([]string{"AVRO", "PROTOBUF", "JSON_SR", sqlsource.DebeziumFormat}, s.ValueFormat)
 }
 
+// mayWrite reports whether the owner of a source may write its topic, and so change what the sinks of other users read.
+func (e *Engine) mayWrite(s *source) bool {
+	return requester{ports: &e.ports, owner: s.owner, absent: true}.may(access.Write, topicNamed(s.Topic))
+}
+
 // topicID returns "" for a missing topic.
 func (e *Engine) topicID(name string) string {
 	t, err := e.ports.Port.Topic(engineCaller, broker.TopicRef{Name: name})

@@ -67,7 +67,7 @@ func (s lent) Open(_ context.Context, parts []connect.Partition) error {
 func (s lent) Write(_ context.Context, records []connect.Record) (err error) {
 	for _, r := range records {
 		more := ""
-		if leavesOut := s.services.Load().LeavesOut; leavesOut != nil && leavesOut(r.Topic, r.StoredValue) {
+		if leavesOut := s.services.Load().LeavesOut; leavesOut != nil && leavesOut(r.Topic, r.StoredKey, r.StoredValue) {
 			more = " (has more)"
 		}
 		_, err = fmt.Fprintf(&s.written, "%s %t%s;", data.AppendJSON(nil, r.Value), r.Value.Schema != nil, more)

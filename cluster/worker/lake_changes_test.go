@@ -216,29 +216,46 @@ func TestDeleteUnknownOffset(t *testing.T) {
 
 // Goal: a table that is begun after the sink has passed records says so. Method: a running sink gets another table name.
 func TestTableThatBeginsLate(t *testing.T) {
-	withLake(t, func(w lakeWorld) {
-		w.sql("CREATE TABLE p (id INT PRIMARY KEY, d INT) WITH (PARTITIONS = 1); INSERT INTO p VALUES (1, 1)")
-		w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics=p", 1))
-		w.hasRows("lake", "p", 1)
-		w.warns("lake", "")
-		w.whileStopped("lake", func() { w.ok(w.patch("lake", "iceberg.tables", "lake.q")) })
-		w.sql("INSERT INTO p VALUES (2, 2)")
-		w.hasRows("lake", "q", 1)
-		w.warns("lake", "lacks their rows")
-	})
-}
-
-// Goal: a declaration with fewer decimal places than its records have is a warning. Method: the control has only more zeros.
-func TestSinkRoundsToDeclaredScale(t *testing.T) {
-	for amount, want := range map[string]string{"1.25": "decimal places", "1.20": ""} {
-		t.Run(amount, func(t *testing.T) {
+	for name, transform := range map[string]map[string]string{
+		"plain":  nil,
+		"masked": {"transforms": "x", "transforms.x.type": "MaskField$Value", "transforms.x.fields": "d"},
+		"routed": {"transforms": "x", "transforms.x.type": "RegexRouter", "transforms.x.regex": ".*", "transforms.x.replacement": "r"},
+	} {
+		t.Run(name, func(t *testing.T) {
 			withLake(t, func(w lakeWorld) {
-				w.sql("CREATE STREAM p (d DECIMAL(10,2)) WITH (PARTITIONS = 1); INSERT INTO p VALUES (" + amount + "); DROP STREAM p; " +
-					"CREATE STREAM p (d DECIMAL(10,1))")
-				w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics=p", 1))
+				w.sql("CREATE TABLE p (id INT PRIMARY KEY, d INT) WITH (PARTITIONS = 1); INSERT INTO p VALUES (1, 1)")
+				config := strings.Replace(icebergOfT, "topics=t", "topics=p iceberg.tables=p", 1)
+				for key, value := range transform {
+					config += " " + key + "=" + value
+				}
+				w.create("lake", config)
 				w.hasRows("lake", "p", 1)
-				w.warns("lake", want)
+				w.warns("lake", "")
+				w.whileStopped("lake", func() { w.ok(w.patch("lake", "iceberg.tables", "lake.q")) })
+				w.sql("INSERT INTO p VALUES (2, 2)")
+				w.hasRows("lake", "q", 1)
+				w.warns("lake", "lacks their rows")
 			})
 		})
+	}
+}
+
+// Goal: a declaration with fewer decimal places than its records have is a warning. Method: the controls have only more zeros.
+func TestSinkRoundsToDeclaredScale(t *testing.T) {
+	for _, create := range []string{
+		"CREATE STREAM p (n INT, d DECIMAL(10,%d)) WITH (PARTITIONS = 1)",
+		"CREATE STREAM p (n INT, d DECIMAL(10,%d)) WITH (PARTITIONS = 1, VALUE_FORMAT = 'DELIMITED')",
+		"CREATE STREAM p (n INT, d DECIMAL(10,%d) KEY) WITH (PARTITIONS = 1, KEY_FORMAT = 'JSON')",
+	} {
+		for amount, want := range map[string]string{"1.25": "decimal places", "1.20": ""} {
+			t.Run(amount, func(t *testing.T) {
+				withLake(t, func(w lakeWorld) {
+					w.sql(fmt.Sprintf(create+"; INSERT INTO p (n, d) VALUES (1, %s); DROP STREAM p; "+create, 2, amount, 1))
+					w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics=p", 1))
+					w.hasRows("lake", "p", 1)
+					w.warns("lake", want)
+				})
+			})
+		}
 	}
 }

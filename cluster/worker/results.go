@@ -43,9 +43,9 @@ func (w *Worker) rowsFor(s *setup, t connect.Task) func(topic string) runner.Row
 	}
 	byTopic := map[string]known{}
 	if services, ok := t.Services.(*iceberg.Services); ok {
-		services.LeavesOut = func(topic string, value []byte) bool {
+		services.LeavesOut = func(topic string, key, value []byte) bool {
 			r := byTopic[topic].of
-			return r != nil && r.Covers != nil && !r.Covers(value)
+			return r != nil && (r.Covers != nil && !r.Covers(value) || r.Rounds != nil && r.Rounds(key, value))
 		}
 	}
 	return func(topic string) runner.RowReader {

@@ -47,9 +47,12 @@ func (t *target) doubtsHint(e *edit, row *columns.Row) bool {
 // warnOfGuesses is about the last encoded row.
 func (t *target) warnOfGuesses() {
 	for _, name := range t.encoder.Guessed {
-		t.Ledger.Warn("decoded "+name, fmt.Sprintf("has read values of the field %.100q as base64, although their records do not say that "+
-			"they are bytes. That is right if release 0.3.0 has captured them. If the field had text then, or a transform has put text "+
-			"there, encode those values as base64 in queries", name))
+		text := fmt.Sprintf("has read values of the field %.100q as base64, although their records do not say that they are bytes. "+
+			"That is right if release 0.3.0 has captured them. If the field had text then, encode those values as base64 in queries", name)
+		if t.sink.task.Config["transforms"] != "" {
+			text += ". If a transform of the sink puts text there, set schema=infer, and " + rebuildWords
+		}
+		t.Ledger.Warn("decoded "+name, text)
 	}
 }
 

@@ -260,7 +260,10 @@ const subjectUndeclared = "undeclared"
 
 func (t *target) noteUndeclared(e *edit) {
 	leavesOut := t.sink.services.LeavesOut
-	if leavesOut != nil && e.StoredValue != nil && t.Ledger.Warnings[subjectUndeclared] == "" && leavesOut(e.topic.name, e.StoredValue) {
+	if leavesOut == nil || e.StoredValue == nil || t.Ledger.Warnings[subjectUndeclared] != "" {
+		return
+	}
+	if leavesOut(e.topic.name, e.StoredKey, e.StoredValue) {
 		t.Ledger.Warn(subjectUndeclared, fmt.Sprintf("has the columns that SQL declares for topic %s, and so lacks other fields of its records, "+
 			"or decimal places, first at offset %d of partition %d. Unless they are of a dropped column, declare them with CREATE OR REPLACE, "+
 			"and %s",

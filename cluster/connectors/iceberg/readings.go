@@ -13,6 +13,7 @@ package iceberg
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -86,20 +87,29 @@ func (t *target) dropFormerTopics() {
 	}
 }
 
-// Passed implements history.LateStarter. If records choose their tables, a new one is usual for a sink that has written others.
-func (s *sink) Passed(topics map[string]bool) {
-	s.passed = topics
+// Passed implements history.LateStarter.
+func (s *sink) Passed(topics map[string]bool) { s.passed = topics }
+
+// routedTopics returns the topics whose earlier records have gone to tables that the settings still can name.
+func (s *sink) routedTopics() map[string]bool {
+	routed := map[string]bool{}
 	for p, text := range s.receipts {
-		if text != "" && !isFixed(s.task.Config) {
-			delete(s.passed, p.Topic)
+		for _, r := range parseReceipts(text) {
+			routed[p.Topic] = routed[p.Topic] || s.task.Config.Bool(keyDynamic) || slices.ContainsFunc(s.router.tables, func(format string) bool {
+				return len(matching([]string{r.name().String()}, s.router.split(format).String())) > 0
+			})
 		}
 	}
+	return routed
 }
 
-// warnOfLateStart is for a table that gets its first rows. The offsets may be a mirror's, a tool's, or those of another table.
-func (t *target) warnOfLateStart(topic string) {
-	if t.sink.passed[topic] {
-		t.Ledger.Warn("late "+topic, fmt.Sprintf("was begun after the sink's offsets had passed records of topic %s, and lacks their rows: %s",
-			topic, rebuildWords))
+// warnOfLateStart is for a table that gets its first rows of a topic. The offsets may be a mirror's, a tool's, or those of another table.
+// If records choose their tables, a new one is usual for a sink that has written others.
+func (t *target) warnOfLateStart(r *connect.Record) {
+	topic := r.Place.Topic
+	isChosen := t.sink.router.field != nil || r.Topic != topic
+	if isUsual := isChosen && t.sink.routed[topic]; t.sink.passed[topic] && !isUsual {
+		t.Ledger.Warn("late "+topic, fmt.Sprintf("was begun after the sink's offsets had passed records of topic %s, and lacks their rows, "+
+			"if they had any: %s", topic, rebuildWords))
 	}
 }

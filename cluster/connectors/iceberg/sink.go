@@ -49,6 +49,7 @@ type sink struct {
 
 	readings, receipts map[connect.Partition]string
 	passed             map[string]bool // the topics whose earlier records a new table lacks
+	routed             map[string]bool // routedTopics at Open
 	topics             map[string]*topic
 	targets            map[iceberg.Name]*target
 	routes             map[string][]*target // by topic, unless a field routes
@@ -100,7 +101,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
 	s.targets, s.routes = map[iceberg.Name]*target{}, map[string][]*target{}
-	s.seen = map[connect.Partition]record.Offset{}
+	s.seen, s.routed = map[connect.Partition]record.Offset{}, s.routedTopics()
 	for _, p := range parts {
 		if s.topics[p.Topic] == nil {
 			info, _ := s.task.Topic(p.Topic)

@@ -149,6 +149,9 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		t.warnOfReset()
 	}
 	if !at.isHeld {
+		if t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
+			t.warnOfLateStart(r)
+		}
 		t.hold(at, r.Place.Offset)
 	}
 	if !r.Time.IsZero() {
@@ -162,9 +165,6 @@ func (t *target) hold(at *progress, first record.Offset) {
 	at.isHeld, at.first = true, first
 	if !slices.Contains(t.topics, at.topic.name) {
 		t.topics = append(t.topics, at.topic.name)
-	}
-	if t.Ledger.Snapshot == 0 {
-		t.warnOfLateStart(at.topic.name)
 	}
 	if wait := t.sink.interval; !t.isWaiting {
 		if t.Ledger.Snapshot == 0 {

@@ -83,9 +83,9 @@ type Services struct {
 	// OpenIndex opens the task's database on this node, after emptying it if wipe is set. The database outlasts the task attempt, and
 	// the caller closes it. It is nil in Check and in a preview.
 	OpenIndex func(wipe bool) (state.StateDB, error)
-	// LeavesOut reports whether a stored value has fields that its record lacks, because it was read as a row of a table or a stream
-	// of SQL. Only Write may call it. It may be nil.
-	LeavesOut func(topic string, value []byte) bool
+	// LeavesOut reports whether stored bytes have fields or decimal places that their record lacks, because it was read as a row of a
+	// table or a stream of SQL. Only Write may call it. It may be nil.
+	LeavesOut func(topic string, key, value []byte) bool
 	// CapturedRow returns the schema of the rows that a connector of this cluster captures into a topic, as its database has them
 	// later than a time of the node's clock, and after that connector's transforms. It returns nil if no connector describes the topic,
 	// and an error if one that may write the topic cannot reach its database. It blocks.

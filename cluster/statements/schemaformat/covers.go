@@ -133,6 +133,8 @@ func (b *budget) hasColumns(n *node, t row.Type) bool {
 		return !slices.ContainsFunc(n.branches, func(branch *node) bool { return !b.hasColumns(branch, t) })
 	case n.t.Kind == row.Decimal && t.Kind == row.Decimal:
 		return n.t.Scale <= t.Scale
+	case t.Kind == row.Decimal: // a double or a string may have any number of places
+		return n.t.Kind != row.Double && n.t.Kind != row.Varchar
 	case n.t.Kind != t.Kind || !t.Nested(): // it is read whole, or rejected
 		return true
 	case t.Kind != row.Struct:

@@ -31,6 +31,9 @@ func followTypes(r *connect.Record, was data.Value) {
 			types[renamed] = name
 		}
 	}
+	if from, to, found := renamedEmpty(was, r.Value); found && former[from] != "" {
+		types[to] = former[from]
+	}
 	if maps.Equal(types, former) {
 		return
 	}
@@ -49,6 +52,34 @@ func newNames(column string, was, is data.Value) (names []string) {
 		for _, m := range members {
 			if m.Name != column && slices.ContainsFunc(former[:], func(old any) bool { return isMoved(old, m.Value) }) {
 				names = append(names, m.Name)
+			}
+		}
+	}
+	return names
+}
+
+// renamedEmpty finds the one empty string that has another name, since such a string has no address of its own.
+func renamedEmpty(was, is data.Value) (from, to string, found bool) {
+	gone, added := emptyFields(was), emptyFields(is)
+	for name := range gone {
+		if added[name] {
+			delete(gone, name)
+			delete(added, name)
+		}
+	}
+	if len(gone) != 1 || len(added) != 1 {
+		return "", "", false
+	}
+	return slices.Collect(maps.Keys(gone))[0], slices.Collect(maps.Keys(added))[0], true
+}
+
+func emptyFields(v data.Value) map[string]bool {
+	names := map[string]bool{}
+	for _, row := range rowsOf(v) {
+		members, _ := row.Tree.(data.Object)
+		for _, m := range members {
+			if m.Value == "" {
+				names[m.Name] = true
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package transform_test
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -39,12 +40,17 @@ func TestTypesHeader(t *testing.T) {
 // Goal: ms-types follows base64 that a sink renames, and not text that equals it. Method: the row is parsed JSON.
 func TestTypesHeaderOfRenamedText(t *testing.T) {
 	for line, want := range map[string]string{
-		"ReplaceField ; renames=b:pic":           `{"b":"bytes","pic":"bytes"}`,
-		"ReplaceField ; renames=b:t,t:b":         `{"t":"bytes"}`,
-		"ReplaceField ; renames=same:other":      `{"b":"bytes"}`,
-		"ReplaceField ; exclude=b ; renames=t:b": "",
+		"ReplaceField ; renames=b:pic":               `{"b":"bytes","pic":"bytes"}`,
+		"ReplaceField ; renames=b:empty":             `{"b":"bytes","empty":"bytes"}`,
+		"ReplaceField ; exclude=b ; renames=t:empty": `{"b":"bytes"}`,
+		"ReplaceField ; renames=b:t,t:b":             `{"t":"bytes"}`,
+		"ReplaceField ; renames=same:other":          `{"b":"bytes"}`,
+		"ReplaceField ; exclude=b ; renames=t:b":     "",
 	} {
 		tree, err := data.ParseJSON([]byte(`{"b":"AP8Q","t":"abcd","same":"AP8Q"}`))
+		if strings.HasSuffix(line, "empty") {
+			tree, err = data.ParseJSON([]byte(`{"b":"","t":"","list":[]}`))
+		}
 		headers := []record.Header{{Key: change.HeaderTypes, Value: []byte(`{"b":"bytes"}`)}}
 		r := connect.Record{Topic: "t", Value: data.Value{Tree: tree}, Headers: headers}
 		if err == nil {

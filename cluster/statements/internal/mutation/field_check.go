@@ -38,6 +38,34 @@ func FieldCheck(s source.Source, formats format.Formats) (covers func(value []by
 	}
 }
 
+// RoundingCheck returns a test of whether a source rounds a decimal of a record where FieldCheck does not look, which is in the key and
+// in delimited text, or nil if it has none there. The test reads those columns as text. It is safe for concurrent use.
+func RoundingCheck(s source.Source, formats format.Formats) (rounds func(key, value []byte) bool) {
+	scales := map[int]int{} // by column
+	s.Columns = slices.Clone(s.Columns)
+	for i, c := range s.Columns {
+		if c.Type.Kind == row.Decimal && (c.Key || s.ValueFormat == "DELIMITED") {
+			scales[i], s.Columns[i].Type = c.Type.Scale, row.Of(row.Varchar)
+		}
+	}
+	if len(scales) == 0 {
+		return nil
+	}
+	r, err := source.NewRecordReader(s, formats)
+	if err != nil {
+		return nil
+	}
+	return func(key, value []byte) bool {
+		values, err := r.Read(key, value)
+		for i, scale := range scales {
+			if err == nil && !hasPlacesFor(strings.TrimSpace(values[i].Text), scale) {
+				return true
+			}
+		}
+		return false
+	}
+}
+
 // schemaIDBytes is the length of the zero and the ID before the payload of a registered schema.
 const schemaIDBytes = 5
 

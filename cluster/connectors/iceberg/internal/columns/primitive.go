@@ -86,7 +86,7 @@ func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error
 	text, isText := v.Tree.(string)
 	isMixed := n.field.Doc == docMixed
 	switch isJSON := n.isJSON && v.Schema == nil || v.Schema != nil && v.Schema.Name == data.NameJSON; {
-	case isText && !isMixed && (e.isBase64 || e.hasOtherMomentType(iceberg.String, v)):
+	case isText && !isMixed && (e.isBase64 && text != "" || e.hasOtherMomentType(iceberg.String, v)):
 		return dst, misfit(n, v)
 	case isJSON && e.plain:
 		e.text = data.AppendJSON(e.text[:0], data.Value{Tree: v.Tree})
