@@ -70,7 +70,9 @@ func renamedEmpty(was, is data.Value) (from, to string, found bool) {
 	if len(gone) != 1 || len(added) != 1 {
 		return "", "", false
 	}
-	return slices.Collect(maps.Keys(gone))[0], slices.Collect(maps.Keys(added))[0], true
+	from, to = slices.Collect(maps.Keys(gone))[0], slices.Collect(maps.Keys(added))[0]
+	existed := columnValues(was, to) // then it may have been masked
+	return from, to, !slices.ContainsFunc(existed[:], func(tree any) bool { return tree != nil })
 }
 
 func emptyFields(v data.Value) map[string]bool {

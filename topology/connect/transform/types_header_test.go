@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 // Goal: ms-types names the columns whose values are unchanged. Method: transforms of a row, and of its envelope.
@@ -63,5 +64,24 @@ func TestTypesHeaderOfRenamedText(t *testing.T) {
 		if err != nil || got != want {
 			t.Errorf("%s: got %s, %v, want %s", line, got, err, want)
 		}
+	}
+}
+
+// Goal: text that is masked does not pass for empty bytes that the same chain has dropped.
+func TestTypesHeaderOfMaskedText(t *testing.T) {
+	r := connect.Record{
+		Topic: "t", Value: data.Value{Tree: data.Object{{Name: "b", Value: ""}, {Name: "t", Value: "text"}}},
+		Headers: []record.Header{{Key: change.HeaderTypes, Value: []byte(`{"b":"bytes"}`)}},
+	}
+	chain, problems := transform.NewChain(connect.Config{
+		"transforms": "a,b", "transforms.a.type": "ReplaceField$Value", "transforms.a.exclude": "b",
+		"transforms.b.type": "MaskField$Value", "transforms.b.fields": "t",
+	}, transform.BuiltIn())
+	if problems != nil {
+		t.Fatal(problems)
+	}
+	_, err := chain.Apply(&r)
+	if got := string(r.Headers[0].Value); err != nil || got != `{"b":"bytes"}` {
+		t.Errorf("got %s, %v", got, err)
 	}
 }
