@@ -57,7 +57,7 @@ func TestUndeclaredFields(t *testing.T) {
 	if err := w.client().ProduceSync(t.Context(), foreign).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	warning := w.awaitWarning("lacks other fields of its records, first at offset")
+	warning := w.awaitWarning("lacks other fields of its records, or decimal places, first at offset")
 	w.awaitRows("items", w.selectAll("items"), ownColumns...)
 
 	run("CREATE OR REPLACE TABLE items (" + columns + ", note text)")
