@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/sql"
+	sqlsource "github.com/millstream-io/millstream/topology/sql/source"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -23,6 +24,16 @@ const (
 func (s *source) isResult() bool { return s.Derived && !s.plainView() }
 
 func (s *source) describesTopic() bool { return s.isResult() || s.hasOwnTopic() }
+
+// hasTypedRecords reports whether a sink finds the types of a source's records without SQL: in the registry, or in change events.
+func (s *source) hasTypedRecords() bool {
+	return slices.Contains([]string{"AVRO", "PROTOBUF", "JSON_SR", sqlsource.DebeziumFormat}, s.ValueFormat)
+}
+
+// mayWrite reports whether the owner of a source may write its topic, and so change what the sinks of other users read.
+func (e *Engine) mayWrite(s *source) bool {
+	return requester{ports: &e.ports, owner: s.owner, absent: true}.may(access.Write, topicNamed(s.Topic))
+}
 
 // topicID returns "" for a missing topic.
 func (e *Engine) topicID(name string) string {

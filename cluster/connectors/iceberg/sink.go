@@ -48,6 +48,8 @@ type sink struct {
 	keyReading string
 
 	readings, receipts map[connect.Partition]string
+	passed             map[string]bool // the topics whose earlier records a new table lacks
+	routed             map[string]bool // routedTopics at Open
 	topics             map[string]*topic
 	targets            map[iceberg.Name]*target
 	routes             map[string][]*target // by topic, unless a field routes
@@ -67,6 +69,7 @@ type topic struct {
 var (
 	_ connect.Holder        = (*sink)(nil)
 	_ connect.Skipper       = (*sink)(nil)
+	_ history.LateStarter   = (*sink)(nil)
 	_ history.ReceiptKeeper = (*sink)(nil)
 	_ history.RowKeeper     = (*sink)(nil)
 	_ history.Spreader      = (*sink)(nil)
@@ -98,7 +101,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
 	s.targets, s.routes = map[iceberg.Name]*target{}, map[string][]*target{}
-	s.seen = map[connect.Partition]record.Offset{}
+	s.seen, s.routed = map[connect.Partition]record.Offset{}, s.routedTopics()
 	for _, p := range parts {
 		if s.topics[p.Topic] == nil {
 			info, _ := s.task.Topic(p.Topic)

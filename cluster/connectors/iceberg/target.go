@@ -149,6 +149,9 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		t.warnOfReset()
 	}
 	if !at.isHeld {
+		if t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
+			t.warnOfLateStart(r)
+		}
 		t.hold(at, r.Place.Offset)
 	}
 	if !r.Time.IsZero() {

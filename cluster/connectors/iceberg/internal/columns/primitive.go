@@ -42,7 +42,7 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 			value = floatOf(t.Kind, v.Tree)
 		}
 		if d, isDecimal := v.Tree.(data.Decimal); isDecimal && value.Set && !survivesDouble(d) {
-			e.lose(lostDouble)
+			e.lose(LostDouble)
 		}
 	case iceberg.Decimal:
 		return e.appendDecimal(dst, n, v)
@@ -70,9 +70,9 @@ func (e *Encoder) appendPrimitive(dst []byte, n *node, v data.Value) ([]byte, er
 	return cell.Append(dst, value), nil
 }
 
-// decoded returns the bytes of a string in plain JSON, unless that is text.
+// decoded returns the bytes of a string in plain JSON, unless that is text. The header may lack empty bytes that were renamed.
 func (e *Encoder) decoded(text string, hint *data.Schema) ([]byte, bool) {
-	if !e.isBase64 && (e.isText || hint != nil && hint.Type != data.TypeBytes) {
+	if !e.isBase64 && (e.isText && text != "" || hint != nil && hint.Type != data.TypeBytes) {
 		return nil, false
 	}
 	if e.member != "" && e.types[e.member] != typeBytes && text != "" && !slices.Contains(e.Guessed, e.member) {
@@ -86,7 +86,7 @@ func (e *Encoder) appendString(dst []byte, n *node, v data.Value) ([]byte, error
 	text, isText := v.Tree.(string)
 	isMixed := n.field.Doc == docMixed
 	switch isJSON := n.isJSON && v.Schema == nil || v.Schema != nil && v.Schema.Name == data.NameJSON; {
-	case isText && !isMixed && (e.isBase64 || e.hasOtherMomentType(iceberg.String, v)):
+	case isText && !isMixed && (e.isBase64 && text != "" || e.hasOtherMomentType(iceberg.String, v)):
 		return dst, misfit(n, v)
 	case isJSON && e.plain:
 		e.text = data.AppendJSON(e.text[:0], data.Value{Tree: v.Tree})
