@@ -39,6 +39,8 @@ type advisory struct {
 
 	event string // the two tokens after nats.AdvisoryPrefix
 	topic string
+
+	capturedBy string // the stream that stores it
 }
 
 const advisoryTypePrefix = "io.nats.jetstream.advisory.v1."
@@ -125,9 +127,9 @@ func advisoryOf(e *stream.Event) (a advisory) {
 func (s *Service) advise(a advisory) {
 	subject := a.subject()
 	heard, _ := s.sender.Listening(subject)
-	captured := s.capturing(subject) != nil
+	st := s.capturing(subject)
 	// A node of 0.3.0 would check neither the ACLs of its subscribers nor those for capturing.
-	if !heard && !captured || s.knowConsumerFeatures() != nil {
+	if !heard && st == nil || s.knowConsumerFeatures() != nil {
 		return
 	}
 	a.ID, a.Time = rand.Text(), s.wall().UTC()
@@ -135,7 +137,8 @@ func (s *Service) advise(a advisory) {
 		m := a.message()
 		s.sender.Send([]router.Outgoing{{To: m.Subject, Advisory: true, Message: m}})
 	}
-	if captured {
+	if st != nil {
+		a.capturedBy = st.name
 		s.enqueueCapture(a)
 	}
 }

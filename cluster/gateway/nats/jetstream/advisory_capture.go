@@ -3,9 +3,13 @@ package jetstream
 // A stream whose subjects match advisories stores them. The node that publishes an advisory appends it, as no user, while
 // the owner of those subjects has the permissions. Advisories wait in memory until then, and are retried under their id, so that the
 // stream's duplicate window drops a second copy.
+//
+// Each stream has a queue of its own, and one batch in flight, so that an unavailable stream delays no other. The queues share one
+// limit, at which the longest loses its newest advisory.
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -41,8 +45,7 @@ func (s *Service) capturing(subject string) *streamView {
 
 func (s *Service) enqueueCapture(a advisory) {
 	if s.closed() {
-		s.lose([]*advisory{&a})
-		s.logUncaptured()
+		s.lose(a.capturedBy, 1)
 		return
 	}
 	select {
@@ -53,39 +56,98 @@ func (s *Service) enqueueCapture(a advisory) {
 	}
 }
 
-// captureAdvisories appends the waiting advisories, until the service closes and none is left.
-func (s *Service) captureAdvisories() {
-	for {
-		var batch []*advisory
-		select {
-		case a := <-s.captures:
-			batch = append(batch, a)
-		case <-s.closing:
-			s.captureLast()
-			return
-		}
-		s.captureWithRetries(s.fillCaptures(batch))
-		s.logUncaptured()
-	}
+// captureQueue is the advisories that wait for one stream.
+type captureQueue struct {
+	waiting []*advisory
+	busy    bool // a batch is in flight
+	dropped int  // at the limit, and not logged yet
 }
 
-func (s *Service) fillCaptures(batch []*advisory) []*advisory {
-	for len(batch) < capturesAtOnce && len(s.captures) > 0 {
-		batch = append(batch, <-s.captures)
+// captureQueues belongs to the goroutine of captureAdvisories.
+type captureQueues struct {
+	byStream map[string]*captureQueue
+	waiting  int
+}
+
+func (c *captureQueues) add(a *advisory) {
+	q := c.byStream[a.capturedBy]
+	if q == nil {
+		q = &captureQueue{}
+		c.byStream[a.capturedBy] = q
 	}
-	return batch
+	if q.waiting = append(q.waiting, a); c.waiting < maxWaitingCaptures {
+		c.waiting++
+		return
+	}
+	for _, other := range c.byStream {
+		if len(other.waiting) > len(q.waiting) {
+			q = other
+		}
+	}
+	q.waiting = q.waiting[:len(q.waiting)-1]
+	q.dropped++
+}
+
+// captureAdvisories appends the waiting advisories, until the service closes and none is left.
+func (s *Service) captureAdvisories() {
+	queues, finished := captureQueues{byStream: map[string]*captureQueue{}}, make(chan string)
+	var batches sync.WaitGroup
+	for {
+		var name string
+		select {
+		case a := <-s.captures:
+			name = a.capturedBy
+			queues.add(a)
+		case name = <-finished:
+			queues.byStream[name].busy = false
+		case <-s.closing:
+			s.captureLast(&queues)
+			batches.Wait()
+			return
+		}
+		q := queues.byStream[name]
+		if q.busy {
+			continue
+		}
+		s.lose(name, q.dropped)
+		s.logUncaptured()
+		n := min(len(q.waiting), capturesAtOnce)
+		if n == 0 {
+			delete(queues.byStream, name)
+			continue
+		}
+		batch := slices.Clone(q.waiting[:n])
+		*q, queues.waiting = captureQueue{waiting: slices.Delete(q.waiting, 0, n), busy: true}, queues.waiting-n
+		batches.Go(func() {
+			s.captureWithRetries(name, batch)
+			select {
+			case finished <- name:
+			case <-s.closing:
+			}
+		})
+	}
 }
 
 // captureLast makes one brief attempt for what waits when the service closes.
-func (s *Service) captureLast() {
-	deadline := s.now().Add(drainTimeout)
+func (s *Service) captureLast(queues *captureQueues) {
 	for len(s.captures) > 0 {
-		s.lose(s.capture(s.fillCaptures(nil), deadline))
+		queues.add(<-s.captures)
 	}
+	deadline := s.now().Add(drainTimeout)
+	var attempts sync.WaitGroup
+	for name, q := range queues.byStream {
+		attempts.Go(func() {
+			for batch := range slices.Chunk(q.waiting, capturesAtOnce) {
+				q.dropped += len(s.capture(batch, deadline))
+			}
+			s.lose(name, q.dropped)
+		})
+	}
+	attempts.Wait()
 	s.logUncaptured()
 }
 
-func (s *Service) captureWithRetries(batch []*advisory) {
+func (s *Service) captureWithRetries(name string, batch []*advisory) {
 	for delay := captureBackoff.Min; len(batch) > 0; delay = captureBackoff.Next(delay) {
 		batch = s.capture(batch, s.now().Add(leaderWait))
 		if len(batch) == 0 || s.closed() || s.wall().Sub(batch[0].Time) > captureTimeout {
@@ -96,19 +158,22 @@ func (s *Service) captureWithRetries(batch []*advisory) {
 		case <-s.closing:
 		}
 	}
-	s.lose(batch)
+	s.lose(name, len(batch))
 }
 
-func (s *Service) lose(batch []*advisory) {
-	s.uncaptured.Add(int64(len(batch)))
-	for range batch {
+// lose reports advisories that a stream does not get.
+func (s *Service) lose(name string, n int) {
+	for range n {
 		s.unstored(LossUnavailable)
+	}
+	if n > 0 {
+		s.log.Warn("advisories not stored: their stream is unavailable or too slow, or this node is stopping", "stream", name, "advisories", n)
 	}
 }
 
 func (s *Service) logUncaptured() {
 	if n := s.uncaptured.Swap(0); n > 0 {
-		s.log.Warn("advisories not stored: their stream is unavailable or too slow, or this node is stopping", "advisories", n)
+		s.log.Warn("advisories not stored: they come faster than this node can queue them", "advisories", n)
 	}
 }
 
