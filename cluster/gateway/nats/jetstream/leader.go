@@ -1,6 +1,8 @@
 package jetstream
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -75,6 +77,10 @@ func (s *Service) stepDown(r *request, st *streamView) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if to != 0 && !r.awaitCurrent(st, to, s.now().Add(stepDownRetry)) { // a transfer would pin it, whatever its outcome
+		return nil, errStepDown.withText("preferred server %q is down or behind, so nothing has changed: try again when the stream's "+
+			"info shows it as current", nodeName(to))
+	}
 	if err := s.transfer(r.who, st, before, to, deadline); err != nil {
 		return nil, errorOf(err, errStepDown)
 	}
@@ -96,8 +102,25 @@ func (s *Service) transfer(who caller.Who, st *streamView, from, to record.Membe
 			return nil
 		}
 	}
+	pinned := ""
+	if to != 0 {
+		pinned = fmt.Sprintf("; %s may be pinned as its leader until `millstream cluster balance unpin %s`", nodeName(to), st.topic.Name)
+	}
 	return errStepDown.withText("the leader has not moved as requested within %v: see the replicas in the stream's info, and "+
-		"try again when they are current", stepDownTimeout)
+		"try again when they are current%s", stepDownTimeout, pinned)
+}
+
+// awaitCurrent reports false if the leader says until the deadline that a follower is not in sync.
+func (r *request) awaitCurrent(st *streamView, node record.MemberID, deadline time.Time) bool {
+	poll := time.NewTicker(stepDownRetry / 10)
+	defer poll.Stop()
+	for ; r.s.now().Before(deadline) && !r.s.closed(); <-poll.C {
+		r.askForFollowers(st)
+		if !slices.ContainsFunc(r.followers, func(f stream.Follower) bool { return f.Node == node && !f.InSync }) {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitLeaderThat waits until a stream has an elected leader that fits.
