@@ -39,9 +39,13 @@ type Claims struct {
 
 // Claim is one worker's request for records.
 type Claim struct {
-	Records int
+	Records int    // 0: it only renews the pin
 	Group   string // for events
 	Rank    int    // lower ones are served first
+
+	// Bytes and Strict are as in Take, and apply besides those. Take.Extra applies only with them.
+	Bytes  int
+	Strict bool
 
 	// With either, it gets records only while that many are undelivered, or that many are out.
 	MinPending, MinOut int64
@@ -56,6 +60,7 @@ type Award struct {
 	PinID      string // with deliveries: the pin that it holds
 	Stale      []int  // their PinID is not the queue's
 	PassedOver bool   // those were accepted, and there is a record now
+	OverLimit  bool   // the next record alone exceeds the Bytes of To
 }
 
 // The reasons of Unpinned events.
@@ -77,6 +82,7 @@ type absentGateway struct {
 	id    uint64
 	rank  int
 	until time.Time
+	first *queue.Delivery // of its last response, if any
 }
 
 // openClaims notes the claims of a Take that has just arrived.
@@ -100,16 +106,20 @@ func (c *Core) openClaims(k *taker) {
 	}
 }
 
-// closeClaims notes what a Take still claims when it gets its response.
-func (c *Core) closeClaims(k *taker, delivered int) {
-	rank := math.MaxInt
+// closeClaims notes what a Take still claims when it gets its response. A claim that has no room for even one record is over.
+func (c *Core) closeClaims(k *taker, delivered []queue.Delivery) {
+	rank, rejected := math.MaxInt, k.award.OverLimit && k.Records == 1
 	for i, claim := range k.Claims.List {
-		if i != k.award.To || claim.Records > delivered {
+		if i != k.award.To || claim.Records > len(delivered) && !rejected {
 			rank = min(rank, claim.Rank)
 		}
 	}
+	a := absentGateway{id: k.Claims.Gateway, rank: rank, until: c.now.Add(absentFor)}
+	if len(delivered) > 0 {
+		a.first = new(delivered[0])
+	}
 	if p := k.at.priorities; rank < math.MaxInt {
-		p.absent = append(p.absent, absentGateway{k.Claims.Gateway, rank, c.now.Add(absentFor)})
+		p.absent = append(p.absent, a)
 	}
 }
 
@@ -191,8 +201,7 @@ func (c *Core) serveBestClaim(s *slot) bool {
 	if equals > 1 && !pins {
 		records = min(records, max((s.q.Pending()+equals-1)/equals, 1))
 	}
-	var taken Taken
-	taken.Deliveries, taken.TooLarge = c.handOut(s.q, best.Take, int(min(records, int64(best.Records), maxTakeRecords)))
+	taken := c.handOutClaim(best, claim, int(min(records, int64(best.Records), maxTakeRecords)))
 	best.award.To = index
 	if pins && len(taken.Deliveries) > 0 {
 		if p.pin.ID == "" {
@@ -203,6 +212,27 @@ func (c *Core) serveBestClaim(s *slot) bool {
 	}
 	c.deliver(best, taken)
 	return true
+}
+
+// handOutClaim is handOut within the byte limits of both a Take and one of its claims.
+func (c *Core) handOutClaim(k *taker, claim *Claim, records int) (taken Taken) {
+	t := k.Take
+	if claim.Bytes <= 0 {
+		t.Extra = 0
+		taken.Deliveries, taken.TooLarge = c.handOut(k.at.q, t, records)
+		return taken
+	}
+	if t.Bytes > 0 && (t.Bytes < claim.Bytes || t.Strict && !claim.Strict) {
+		t.Bytes, t.Strict = min(t.Bytes, claim.Bytes), true
+		if taken.Deliveries, taken.TooLarge = c.handOut(k.at.q, t, records); len(taken.Deliveries) > 0 || k.Strict {
+			return taken
+		}
+		records = 1 // the Take allows one record of any size
+	}
+	t.Bytes, t.Strict = claim.Bytes, claim.Strict
+	taken.Deliveries, taken.TooLarge = c.handOut(k.at.q, t, records)
+	k.award.OverLimit = taken.TooLarge && len(taken.Deliveries) == 0
+	return taken
 }
 
 // allowance returns how many records a claim may have now, regardless of its rank.
@@ -232,16 +262,20 @@ func (c *Core) unpin(s *slot, group, reason string) {
 	c.report(s, Event{Kind: Unpinned, Group: group, Reason: reason})
 }
 
-// releaseUnsentPin ends a pin whose first delivery has reached no worker. Nobody knows that pin, so it would only block the queue.
-func (c *Core) releaseUnsentPin(s *slot, settlements []queue.Settlement) {
+// releaseUnsent ends a pin, or the precedence of an absent gateway, whose first delivery has reached no worker. Either would only block
+// the queue.
+func (c *Core) releaseUnsent(s *slot, settlements []queue.Settlement) {
 	p := s.priorities
-	if p == nil || p.pin.ID == "" {
+	if p == nil {
 		return
 	}
-	first := func(one queue.Settlement) bool {
-		return one.Outcome == queue.Unsent && one.Offset == p.pinnedBy.Offset && one.Count == p.pinnedBy.Count
+	unsent := func(d *queue.Delivery) bool {
+		return d != nil && slices.ContainsFunc(settlements, func(one queue.Settlement) bool {
+			return one.Outcome == queue.Unsent && one.Offset == d.Offset && one.Count == d.Count
+		})
 	}
-	if slices.ContainsFunc(settlements, first) {
+	p.absent = slices.DeleteFunc(p.absent, func(a absentGateway) bool { return unsent(a.first) })
+	if p.pin.ID != "" && unsent(&p.pinnedBy) {
 		c.unpin(s, p.pinGroup, unpinnedByTimeout)
 	}
 }

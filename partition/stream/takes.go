@@ -141,7 +141,7 @@ func (c *Core) holdOf(s *slot, h queue.Hold) queue.Hold {
 func (c *Core) answer(k *taker, t Taken) {
 	t.Delivered, t.AckWait, t.Version = k.at.q.Delivered(), k.at.q.Config().AckWait, k.at.version
 	if t.Award = k.award; k.Claims != nil {
-		c.closeClaims(k, len(t.Deliveries))
+		c.closeClaims(k, t.Deliveries)
 	}
 	c.dismiss(k, t)
 }
@@ -189,7 +189,7 @@ func (c *Core) settle(req ReqID, r Settle) error {
 	c.moveToIndex(s)
 	s.used = c.now
 	c.out.Counts.Settled += len(r.Settlements)
-	c.releaseUnsentPin(s, r.Settlements)
+	c.releaseUnsent(s, r.Settlements)
 	if err := s.q.Settle(c.wall, r.Settlements); err != nil {
 		return err
 	}

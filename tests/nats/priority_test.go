@@ -5,6 +5,7 @@ package nats
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 func TestPriorityGroups(t *testing.T) {
 	compareConsumers(t, map[string]func(clients){
 		"invalid": invalidPriorities, "overflow": overflowPulls, "pinned": pinnedPulls, "lapse": lapsingPin, "ranked": prioritizedPulls,
+		"limits": limitedPulls,
 	})
 }
 
@@ -127,6 +129,22 @@ func pinnedPulls(c clients) {
 		c.expect(c.pullIn(1, 1, pinOf(second)), "423 Nats-Wrong-Pin-Id 1 0")
 		c.expect(c.pullIn(2, 1, ""), "6")
 	}
+}
+
+// limitedPulls has a message that exceeds the max_bytes of a pull: first of one with a worse priority, and then of the best.
+func limitedPulls(c clients) {
+	large := strings.Repeat("x", 2000)
+	c.makeWithPolicy(jetstream.PriorityPolicyPrioritized, 0)
+	small, best := c.pullIn(0, 5, `,"priority":1,"max_bytes":1000`), c.pullIn(0, 1, "")
+	c.awaitWaiting(2)
+	c.publish(large)
+	c.expect(best, large)
+	c.publish("2")
+	c.expect(small, "2")
+	worst := c.pullIn(1, 1, `,"priority":2`)
+	c.awaitWaiting(2)
+	c.publish(large)
+	c.expect(worst, large)
 }
 
 func lapsingPin(c clients) {

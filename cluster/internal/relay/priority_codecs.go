@@ -41,6 +41,8 @@ func (w *writer) claims(c *stream.Claims) {
 		w.number(claim.MinOut)
 		w.text(claim.PinID)
 		w.flag(claim.New)
+		w.number(int64(claim.Bytes))
+		w.flag(claim.Strict)
 	}
 }
 
@@ -48,7 +50,7 @@ func (r *reader) claims() *stream.Claims {
 	return &stream.Claims{Gateway: uint64(r.number()), PinTTL: time.Duration(r.number()), List: list(r, func() stream.Claim {
 		return stream.Claim{
 			Records: int(r.number()), Group: r.text(), Rank: int(r.number()), MinPending: r.number(), MinOut: r.number(),
-			PinID: r.text(), New: r.flag(),
+			PinID: r.text(), New: r.flag(), Bytes: int(r.number()), Strict: r.flag(),
 		}
 	})}
 }
@@ -60,6 +62,7 @@ func (w *writer) award(a *stream.Award) {
 	w.number(int64(a.To))
 	w.text(a.PinID)
 	w.flag(a.PassedOver)
+	w.flag(a.OverLimit)
 	w.count(len(a.Stale))
 	for _, i := range a.Stale {
 		w.number(int64(i))
@@ -68,6 +71,7 @@ func (w *writer) award(a *stream.Award) {
 
 func (r *reader) award() *stream.Award {
 	return &stream.Award{
-		To: int(r.number()), PinID: r.text(), PassedOver: r.flag(), Stale: list(r, func() int { return int(r.number()) }),
+		To: int(r.number()), PinID: r.text(), PassedOver: r.flag(), OverLimit: r.flag(),
+		Stale: list(r, func() int { return int(r.number()) }),
 	}
 }

@@ -39,9 +39,11 @@ func streamMessages() []any {
 			{Sequence: 7}, {Verdict: stream.WrongLastID, LastID: "id"}, {Verdict: stream.Failed, Err: fault.New(fault.ConditionFailed, "no")},
 		}},
 		take{call{2, 1}, at, stream.Take{Name: "q", Claims: &stream.Claims{Gateway: 1 << 63, PinTTL: time.Minute, List: []stream.Claim{
-			{}, {Records: 1, Group: "g", Rank: 9, MinPending: 2, MinOut: 3, PinID: "p", New: true},
+			{}, {Records: 1, Group: "g", Rank: 9, MinPending: 2, MinOut: 3, PinID: "p", New: true, Bytes: 4, Strict: true},
 		}}}},
-		taken{Taken: broker.Taken{Taken: stream.Taken{Award: &stream.Award{To: 1, PinID: "p", Stale: []int{0, 2}, PassedOver: true}}}},
+		taken{Taken: broker.Taken{Taken: stream.Taken{Award: &stream.Award{
+			To: 1, PinID: "p", Stale: []int{0, 2}, PassedOver: true, OverLimit: true,
+		}}}},
 		take{call{2, 1 << 63}, at, stream.Take{
 			Name: "q", Records: 1, Bytes: 2, Extra: 3, Strict: true, Wait: time.Hour, Holder: "h", Push: true,
 		}},

@@ -112,10 +112,11 @@ func (q *pullPriority) unfitFor(c *consumer) string {
 	return ""
 }
 
-// claim gives the Take with a number the claims of the ready pulls, and returns those pulls. It does nothing without priority groups.
+// claim gives the Take with a number the claims of the pulls that are ready or renew a pin, and returns those pulls. It does nothing
+// without priority groups.
 func (p *pump) claim(t *stream.Take, number uint64) (claimants []*pull) {
 	c := p.consumer
-	if c.PriorityPolicy == js.PriorityPolicyNone || t.Records == 0 {
+	if c.PriorityPolicy == js.PriorityPolicyNone || t.Records == 0 && !slices.ContainsFunc(p.pulls, p.renewsPin) {
 		return nil
 	}
 	t.Claims = &stream.Claims{Gateway: p.id}
@@ -123,10 +124,18 @@ func (p *pump) claim(t *stream.Take, number uint64) (claimants []*pull) {
 		t.Claims.PinTTL = max(c.PinnedTTL, time.Nanosecond)
 	}
 	for _, w := range p.pulls {
-		if !p.ready(w) {
+		claim := stream.Claim{Group: w.priority.Group, New: !w.claimed}
+		switch {
+		case t.Records > 0 && p.ready(w):
+			w.offered, claim.Records = number, w.left
+		case p.renewsPin(w):
+			t.Wait = 0 // the pull may be ready soon, and needs a real claim then
+		default:
 			continue
 		}
-		claim := stream.Claim{Records: w.left, Group: w.priority.Group, New: !w.claimed}
+		if w.bytesLeft > 0 && w.bytesLeft <= broker.MaxAnswerBytes {
+			claim.Bytes, claim.Strict = w.bytesLeft, !c.HeadersOnly
+		}
 		switch c.PriorityPolicy { // it may have changed since the pull arrived
 		case js.PriorityPolicyOverflow:
 			claim.MinPending, claim.MinOut = w.priority.MinPending, w.priority.MinAckPending
@@ -135,14 +144,19 @@ func (p *pump) claim(t *stream.Take, number uint64) (claimants []*pull) {
 		default:
 			claim.Rank = w.priority.Priority
 		}
-		w.offered, claimants, t.Claims.List = number, append(claimants, w), append(t.Claims.List, claim)
+		claimants, t.Claims.List = append(claimants, w), append(t.Claims.List, claim)
 	}
 	return claimants
 }
 
-// reviseClaims ends the wait of a Take that lacks the claim of a ready pull, which may be better than the others.
+// renewsPin reports whether the stream has yet to hear of a pull with a pin. It must, even while a quota or a slow client holds the pull.
+func (p *pump) renewsPin(w *pull) bool {
+	return p.consumer.PriorityPolicy == js.PriorityPolicyPinned && w.priority.PinID != "" && !w.claimed && !w.ended
+}
+
+// reviseClaims ends the wait of a Take that lacks the claim of a pull, which may be better than the others.
 func (p *pump) reviseClaims() {
-	lacks := func(w *pull) bool { return w.offered != p.begun && p.ready(w) }
+	lacks := func(w *pull) bool { return w.offered != p.begun && (p.ready(w) || p.consumer != nil && p.renewsPin(w)) }
 	if f := p.flight; f != nil && f.claims && f.cancel != nil && slices.ContainsFunc(p.pulls, lacks) {
 		f.cancelWait()
 	}

@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -8,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -66,6 +68,8 @@ func (p *pump) ask() {
 			p.awaitMemory()
 		} else if t.Records > 0 {
 			p.take(t, tightest)
+		} else if slices.ContainsFunc(p.pulls, p.renewsPin) {
+			p.take(t, nil)
 		} else if idle := p.consumer.queue.Idle; idle > 0 && p.due(p.used.Add(max(idle/3, minHeartbeat))) {
 			p.take(t, nil) // takes no records: no client can receive any now, but the consumer is in use
 		}
@@ -157,10 +161,14 @@ func (p *pump) demand() (t stream.Take, tightest *pull) {
 	// max_bytes includes the ack subject, whose numbers are not known yet. So room is left for longer numbers, until that margin
 	// is too large; then records are taken one by one. With headers_only, the queue counts more bytes than are sent.
 	const moreDigits = 8
-	t.Bytes, t.Strict, t.Extra = tightest.bytesLeft, !p.consumer.HeadersOnly, p.nextAckBytes()+p.consumer.pinBytes()+moreDigits
+	t.Extra = p.nextAckBytes() + p.consumer.pinBytes() + moreDigits
 	if p.tight {
 		t.Records, t.Extra, t.Wait = 1, t.Extra-moreDigits, 0
 	}
+	if p.consumer.PriorityPolicy != js.PriorityPolicyNone { // the records go to one pull, and each claim has its own limit
+		return t, nil
+	}
+	t.Bytes, t.Strict = tightest.bytesLeft, !p.consumer.HeadersOnly
 	return t, tightest
 }
 
@@ -191,6 +199,9 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 		tightest = nil
 	}
 	done := begin(p, func(taken broker.Taken, err error) {
+		if a := taken.Award; a != nil && a.OverLimit && len(claimants) > 0 {
+			tightest, limited = claimants[a.To], false
+		}
 		p.memory.note(&taken, limited)
 		if err != nil {
 			p.releaseMemory()
@@ -205,6 +216,8 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 			p.releaseMemory()
 			if t.Records > 0 {
 				p.took(number, &taken, tightest)
+			} else {
+				p.sweep()
 			}
 		}
 		// Binding a topic changes its subjects, and adding partitions changes its stream name.
@@ -237,6 +250,7 @@ func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 	case !empty:
 		p.pace.delivered(p, taken)
 	case p.memory.oversized:
+		p.tight = wasTight
 	case taken.TooLarge && tightest != nil && wasTight:
 		p.end(tightest, exceedsMaxBytes)
 	case taken.TooLarge:

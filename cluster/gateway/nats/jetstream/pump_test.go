@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -33,7 +34,8 @@ type pumpWorld struct {
 	calls   int
 	take    func(broker.Taken, error) // of the one that waits
 	unsent  []record.Offset
-	got     []string // payloads and first lines of statuses
+	claims  []stream.Claim // of all takes
+	got     []string       // payloads and first lines of statuses
 	deaf    bool
 	room    func() // not nil: the client is crowded
 
@@ -66,6 +68,9 @@ func (w *pumpWorld) pull(body string) {
 // answer ends the Take that waits. The caller holds mu.
 func (w *pumpWorld) answer(err error, offsets ...record.Offset) {
 	var taken broker.Taken
+	if len(w.claims) > 0 {
+		taken.Award = &stream.Award{}
+	}
 	for _, o := range offsets {
 		taken.Records = append(taken.Records, record.Record{Offset: o, Value: []byte{'0' + byte(o)}})
 		taken.Deliveries = append(taken.Deliveries, queue.Delivery{Offset: o, Count: 1, Sequence: uint64(o-w.config.StartOffset) + 1})
@@ -117,6 +122,9 @@ func (w *pumpWorld) Take(_ broker.At, t stream.Take, done func(broker.Taken, err
 	defer w.mu.Unlock()
 	if w.calls++; w.take != nil {
 		w.Error("two takes are in flight")
+	}
+	if t.Claims != nil {
+		w.claims = append(w.claims, t.Claims.List...)
 	}
 	if w.take = done; t.Wait == 0 || w.failure != nil {
 		w.answer(w.failure)
@@ -308,5 +316,23 @@ func TestOrderedConsumerKeepsSnapshotEnd(t *testing.T) {
 			})
 		}
 		w.expect(0, "0", "1", "2")
+	})
+}
+
+// Goal: a pull renews its pin although it can get nothing now, and claims records when it can. Method: its client is over a quota.
+func TestHeldPullRenewsItsPin(t *testing.T) {
+	c := queueConfig(&js.ConsumerConfig{Durable: "c", PriorityPolicy: js.PriorityPolicyPinned, PriorityGroups: []string{"g"}})
+	inPumpWorld(t, c, func(w *pumpWorld) {
+		w.session.(*session).heldUntil.Store(new(time.Now().Add(time.Minute)))
+		w.pull(`{"batch":2,"group":"g","id":"pin"}`)
+		want := []stream.Claim{{Group: "g", PinID: "pin", New: true}, {Group: "g", PinID: "pin", Records: 2}}
+		for i := range want {
+			w.expect(40 * time.Second)
+			w.with(func() {
+				if !slices.Equal(w.claims, want[:i+1]) {
+					w.Errorf("claims: %+v, want %+v", w.claims, want[:i+1])
+				}
+			})
+		}
 	})
 }
