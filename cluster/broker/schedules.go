@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -45,6 +46,7 @@ func checkSchedule(t *placement.Topic, r *record.Record, now time.Time) error {
 	stores := func(subject string) bool {
 		return slices.ContainsFunc(stream.Subjects, func(filter string) bool { return nats.Match(filter, subject) })
 	}
+	_, writable := stream.Transform.Compile().Redirect(s.Target, rand.IntN)
 	switch _, fires := s.First(now); {
 	case !fires:
 		return schedule.ErrPattern
@@ -52,6 +54,8 @@ func checkSchedule(t *placement.Topic, r *record.Record, now time.Time) error {
 		return schedule.ErrTTL
 	case !stores(s.Target):
 		return schedule.ErrTarget
+	case !writable:
+		return schedule.ErrTransformedTarget
 	case s.Source != "" && !stores(s.Source):
 		return schedule.ErrSource
 	}

@@ -11,6 +11,7 @@ type Streams struct {
 	stored, duplicates, refused, retried prometheus.Counter
 	first, again, settled, deadLetters   prometheus.Counter
 	dropped, removed                     prometheus.Counter
+	unrepublished, republishGaps         prometheus.Counter
 	queues                               prometheus.Gauge
 }
 
@@ -33,6 +34,10 @@ func newStreams(r *prometheus.Registry) *Streams {
 		settled:     counter(r, "millstream_queue_settled_records_total", "Outcomes that workers have reported to queues on this node."),
 		deadLetters: counter(r, "millstream_queue_dead_records_total", "Dead letters that queues on this node have written."),
 		queues:      gauge(r, "millstream_queue_awake_queues", "Queues of the streams that have an actor on this node."),
+
+		unrepublished: counter(r, "millstream_stream_unrepublished_records_total", "Records that streams have dropped instead of republishing."),
+		republishGaps: counter(r, "millstream_stream_republish_gaps_total",
+			"Starts of republishing streams on this node, before each of which records may not have been republished."),
 	}
 }
 
@@ -47,6 +52,8 @@ func (s *Streams) Count(n stream.Counts) {
 	add(s.duplicates, n.Duplicates)
 	add(s.refused, n.Refused)
 	add(s.retried, n.Retried)
+	add(s.unrepublished, n.Unrepublished)
+	add(s.republishGaps, n.RepublishGaps)
 	add(s.first, n.Delivered-n.Redelivered)
 	add(s.again, n.Redelivered)
 	add(s.settled, n.Settled)

@@ -12,11 +12,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// queueCopies proposes the records of a round, up to the first that cannot be converted.
+// maxCopiedBytes bounds the copies of a round, which their subjects and headers can make much larger than the originals.
+const maxCopiedBytes = 16 << 20
+
+// queueCopies proposes the records of a round, up to the first that cannot be converted or does not fit.
 func (c *Core) queueCopies(r *copyRound) {
 	name, filters, destinations := r.feed.source.Identity()
 	proposals := make([]Proposal, 0, len(r.Records))
-	for i := range r.Records {
+	for i, size := 0, 0; i < len(r.Records) && size < maxCopiedBytes; i++ {
 		from := &r.Records[i]
 		subject := nats.AppendSubject(nil, r.Prefix, from.Key)
 		key, err := c.keyOfCopy(r.feed, subject)
@@ -33,6 +36,7 @@ func (c *Core) queueCopies(r *copyRound) {
 		headers := append(slices.DeleteFunc(slices.Clone(from.Headers), concernsOnlyOrigin),
 			record.Header{Key: nats.HeaderStreamSource, Value: origin.Append(nil)})
 		proposals = append(proposals, Proposal{Record: record.Record{Key: key, Value: from.Value, Headers: headers}})
+		size += record.RecordSize(&proposals[i].Record)
 	}
 	c.enqueue(&publishing{copies: r, coupling: UntilRejected, view: c.view, proposals: proposals}, c.now.Add(roundTimeout))
 }
@@ -59,7 +63,8 @@ func (c *Core) keyOfCopy(f *feed, subject []byte) ([]byte, error) {
 		}
 	}
 	if ok && !nats.ValidSubject(mapped) {
-		return nil, fault.New(fault.InvalidRecord, "a transform turns its subject into an invalid one").
+		return nil, fault.New(fault.InvalidRecord, "a transform gives it an invalid subject, or the subject has over %d bytes",
+			nats.MaxLineBytes).
 			WithHint("delete the message in the origin, or replace the transform")
 	}
 	return nats.KeyOf(c.settings.Prefix, []byte(mapped)), nil

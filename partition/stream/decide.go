@@ -175,9 +175,15 @@ func (c *Core) decideOne(d *draft, p *publishing, r *proposed) bool {
 	return true
 }
 
+// checkShortage rejects a message id or a schedule for which there is no memory.
 func (c *Core) checkShortage(r *proposed) Receipt {
 	if s := &c.settings; len(r.id) > 0 && s.Shortage != nil && c.index.IDs() >= s.ShortageIDs {
 		return Receipt{Verdict: Failed, Err: s.Shortage}
+	}
+	if c.serving && isSchedule(&r.Record) {
+		if err := c.index.SubjectsErr(); err != nil {
+			return Receipt{Verdict: Failed, Err: err}
+		}
 	}
 	return Receipt{}
 }
@@ -192,10 +198,6 @@ func (c *Core) checkContent(d *draft, batch *additions, r *proposed) (receipt Re
 		return c.count(d, batch, r)
 	case len(r.scheduler) > 0:
 		return c.checkScheduler(d, batch, r), true
-	case c.serving && isSchedule(&r.Record): // the subject limit bounds the schedules too
-		if err := c.index.SubjectsErr(); err != nil {
-			return Receipt{Verdict: Failed, Err: err}, true
-		}
 	}
 	return Receipt{}, true
 }

@@ -93,7 +93,7 @@ type Drop struct {
 }
 
 // BadSchedule is a record with the headers of a schedule that will not fire. It was stored before the stream had schedules or past
-// the broker's checks, or this node lacks its time zone.
+// the broker's checks, another message has ended it, the stream has too many or cannot store its target, or this node lacks its time zone.
 type BadSchedule struct {
 	Offset record.Offset
 	Err    error
@@ -107,5 +107,7 @@ type Counts struct {
 	Settled                     int
 	DeadLetters                 int // that were written
 	Dropped, Removed            int // as in queue.Losses
+	Unrepublished               int // records that match the republish setting, and were dropped
+	RepublishGaps               int // starts of republishing, before which an unknown number of records may have been dropped
 	Queues                      int // the change in their number
 }

@@ -36,6 +36,7 @@ type round struct {
 type firing struct {
 	occurrence
 	subject  string
+	target   string             // after the stream's transform
 	schedule *schedule.Schedule // nil until its record is read
 	content  record.Offset      // of the record to copy; -1 until it is chosen
 }
@@ -58,7 +59,7 @@ func (c *Core) fireSchedules() {
 	if rules := c.rules(); !c.ready() || !rules.AllowSchedules || rules.Sealed || c.settings.Mirrored {
 		return
 	}
-	if s.round == nil && c.index.End() >= s.through && c.due(s.again.at) {
+	if s.round == nil && c.index.End() >= s.through && c.due(s.again.at) && c.withinFiringRate() {
 		c.pruneSchedules()
 		c.beginRound()
 	}
@@ -82,6 +83,7 @@ func (c *Core) beginRound() {
 			due, size = append(due, f), size+e.Bytes
 		}
 	}
+	c.noteThrottling(due)
 	if len(due) > 0 {
 		s.round = &round{firings: due, records: map[record.Offset]*record.Record{}}
 	}
@@ -131,6 +133,11 @@ func (c *Core) chooseContent(f *firing) (err error) {
 		if f.schedule, err = schedule.Parse(f.subject, records[f.offset].Headers, c.zone); err != nil {
 			return err
 		}
+		var writable bool
+		if f.target, writable = c.mappings.transform.Redirect(f.schedule.Target, c.random().IntN); !writable {
+			return schedule.ErrTransformedTarget
+		}
+		delete(c.scheduling.bad, f.offset) // the transform may have changed
 	}
 	if records[f.content] != nil {
 		return nil
@@ -176,11 +183,7 @@ func (c *Core) messageOf(f *firing, content *record.Record) record.Record {
 	if f.schedule.Rollup {
 		add(nats.HeaderRollup, "sub")
 	}
-	target := f.schedule.Target
-	if mapped, ok := c.mapSubject(c.mappings.transform, target); ok {
-		target = mapped
-	}
-	return record.Record{Key: nats.KeyOf(c.settings.Prefix, []byte(target)), Value: content.Value, Headers: headers}
+	return record.Record{Key: nats.KeyOf(c.settings.Prefix, []byte(f.target)), Value: content.Value, Headers: headers}
 }
 
 // isCopied reports whether a fired message keeps a header of its content. The others concern only the publish that had them.
@@ -204,6 +207,7 @@ func (c *Core) decideFiring(d *draft, p *publishing) bool {
 		return true
 	}
 	c.measure(&r)
+	c.chargeFiring(&p.firings[p.next], &r.Record)
 	d.fires = true
 	c.store(d, p, &r)
 	return true

@@ -28,6 +28,8 @@ type follower struct {
 	// it may miss a subject.
 	wholeAt record.Offset
 
+	boundary record.Offset // the end of an append, at which the index stops for one Step; see boundary.go
+
 	fetching   bool
 	fetchFrom  record.Offset
 	fetchSince time.Time
@@ -73,6 +75,7 @@ func (c *Core) beginIndex() {
 	}
 	c.index, c.goal = x, c.view.LastStable
 	c.scheduling.bySubject, c.scheduling.order, c.scheduling.changes, c.scheduling.bad = nil, nil, nil, nil
+	c.scheduling.nameBytes = 0
 }
 
 // reindex rebuilds the index, for settings that it cannot apply in place. The queues pause meanwhile.
@@ -91,6 +94,7 @@ func (c *Core) reindex() {
 	if c.index.Err() != nil {
 		return // the incarnation ends with this Step
 	}
+	c.republishing.from = max(c.republishing.from, c.index.End())
 	c.Close()
 	c.serving, c.out.Recall = false, c.fetching
 	c.beginIndex()
@@ -100,6 +104,7 @@ func (c *Core) reindex() {
 func (c *Core) follow() {
 	if c.index == nil && c.rowsLoaded && c.wantsIndex() && !c.awaitsSkip() {
 		c.beginIndex()
+		c.beginRepublishing()
 	}
 	if c.index == nil {
 		return
@@ -193,7 +198,7 @@ func (c *Core) onFetched(in Fetched) {
 	before := c.index.End()
 	c.trouble = in.Err
 	if in.Err == nil {
-		c.trouble = c.add(in.Batches)
+		c.trouble = c.add(c.upToBoundary(in.Batches))
 	}
 	c.dropUnwanted()
 	if !c.serving && fault.CodeOf(in.Err) == fault.CorruptRecord { // clients would time out before they learn the reason
@@ -225,7 +230,7 @@ func (c *Core) add(batches [][]byte) error {
 func (c *Core) addRecord(r *record.Record) {
 	c.foldCopy(r)
 	rules := c.rules()
-	counts, republishes := c.serving && rules.AllowCounter, c.serving && rules.Republish != nil && !c.settings.Mirrored
+	counts, republishes := c.serving && rules.AllowCounter, c.republishes() && r.Offset >= c.republishing.from
 	if !counts && !republishes && !rules.AllowSchedules || r.Offset < c.index.End() {
 		c.index.Add(c.wall, r)
 		return

@@ -32,20 +32,37 @@ func (c *Core) random() *rand.Rand {
 	return c.mappings.random
 }
 
-// mapSubject returns the result of a mapping, if it applies and is a subject that clients can be sent and may publish to.
-func (c *Core) mapSubject(m *mapping.Mapping, subject string) (string, bool) {
-	if m == nil {
-		return "", false
-	}
-	mapped, ok := m.Map(subject, c.random().IntN)
-	return mapped, ok && nats.ValidSubject(mapped) && len(mapped) <= nats.MaxLineBytes && !nats.IsAdvisory([]byte(mapped))
+// maxRepublishedBytes bounds what one Step republishes. Small records can have long subjects, and batches can be compressed.
+const maxRepublishedBytes = 64 << 20
+
+// republishing is how far records are republished.
+type republishing struct {
+	from  record.Offset // earlier records are not, since an earlier index may have had them
+	bytes int           // in this Step
 }
+
+// beginRepublishing is for the first index of an incarnation. Nothing says how far the last one has got, so there may be a gap.
+func (c *Core) beginRepublishing() {
+	c.republishing.from = c.view.LastStable
+	if c.republishes() && c.view.LastStable > c.view.LogStart {
+		c.out.Counts.RepublishGaps++
+	}
+}
+
+func (c *Core) republishes() bool { return c.rules().Republish != nil && !c.settings.Mirrored }
 
 // republish sends a record that has just become stable to core subscribers, at most once. previous is the sequence of its subject's
 // record before it, by which subscribers notice a loss.
 func (c *Core) republish(r *record.Record, subject string, previous uint64) {
-	to, ok := c.mapSubject(c.mappings.republish, subject)
-	if !ok {
+	if c.mappings.republish == nil {
+		return
+	}
+	to, matches := c.mappings.republish.Map(subject, c.random().IntN)
+	if !matches {
+		return
+	}
+	if !mapping.Publishable(to) || c.republishing.bytes >= maxRepublishedBytes {
+		c.out.Counts.Unrepublished++
 		return
 	}
 	own := []record.Header{
@@ -65,4 +82,5 @@ func (c *Core) republish(r *record.Record, subject string, previous uint64) {
 	headers := slices.DeleteFunc(slices.Clone(r.Headers), func(h record.Header) bool { return nats.HeaderValue(own, h.Key) != nil })
 	m.Header = nats.AppendHeader(nil, append(headers, own...))
 	c.out.Republished = append(c.out.Republished, m)
+	c.republishing.bytes += len(m.Subject) + len(m.Header) + len(m.Payload)
 }

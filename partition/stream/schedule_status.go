@@ -24,12 +24,14 @@ type ScheduleStatus struct {
 	Held   bool          // all of them wait for a lasting transaction
 	HeldAt record.Offset // where that begins
 
+	Throttled bool // they have recently been late because of MaxFiringRate
+
 	Bad      int // how many of the stream's records are a BadSchedule, at least
 	FirstBad BadSchedule
 }
 
 func (c *Core) checkSchedules(req ReqID) {
-	var status ScheduleStatus
+	status := ScheduleStatus{Throttled: c.now.Before(c.scheduling.rate.reportUntil)}
 	if c.blockedByTransaction() && c.now.Sub(c.stableSince) >= lastingTransaction {
 		status.Held, status.HeldAt = true, c.view.LastStable
 	}
@@ -48,7 +50,7 @@ func (c *Core) reportBadSchedule(offset record.Offset, err error) {
 	s := &c.scheduling
 	if s.bad == nil {
 		s.bad = map[record.Offset]error{}
-	} else if len(s.bad) == maxBadSchedules {
+	} else if len(s.bad) == maxBadSchedules && len(c.out.BadSchedules) < badSchedulesOnce { // not for each of a flood
 		c.forgetRemovedBadSchedules()
 	}
 	if len(s.bad) < maxBadSchedules {

@@ -14,6 +14,7 @@ package stream
 import (
 	"bytes"
 	"container/heap"
+	"errors"
 	"maps"
 	"strconv"
 	"time"
@@ -26,11 +27,20 @@ import (
 const (
 	maxZones   = 1000 // that a stream caches
 	pruneSlack = 1024
+
+	subjectBytes = 128 // that the subject limit allows for each subject, on average
+)
+
+// Why a valid schedule does not fire.
+var (
+	errEnded            = errors.New("a later message on its subject has ended it")
+	errTooManySchedules = errors.New("the stream is beyond its limit of subjects")
 )
 
 // scheduling has the pending schedules. Entries whose records are removed or replaced stay until they are due or pruned.
 type scheduling struct {
 	bySubject map[string]occurrence
+	nameBytes int // of its keys
 	order     occurrences
 	changes   map[record.Offset]scheduleChange // by the offset of the schedule
 	bad       map[record.Offset]error
@@ -40,6 +50,7 @@ type scheduling struct {
 	round   *round        // in progress
 	through record.Offset // the messages of the last round lie below it
 	again   retry
+	rate    firingRate
 }
 
 // occurrence is the next time that a schedule is due. The index has its subject.
@@ -71,6 +82,9 @@ func (c *Core) followSchedules(r *record.Record, subject string) {
 		return
 	}
 	s, err := schedule.ParseStored(subject, r.Headers, c.zone)
+	if err == nil && !c.hasRoomForSchedule(e.Subject) {
+		err = errTooManySchedules
+	}
 	if err == nil {
 		if due, ok := s.First(e.Time); ok {
 			c.setDue(e.Subject, occurrence{r.Offset, ceilMs(due)})
@@ -79,6 +93,20 @@ func (c *Core) followSchedules(r *record.Record, subject string) {
 		err = schedule.ErrPattern
 	}
 	c.reportBadSchedule(r.Offset, err)
+}
+
+// hasRoomForSchedule bounds the schedules once the index no longer does. checkShortage cannot reject those of other protocols.
+func (c *Core) hasRoomForSchedule(subject string) bool {
+	s, most := &c.scheduling, c.settings.maxSubjects()
+	_, replaces := s.bySubject[subject]
+	return replaces || len(s.bySubject) < most && s.nameBytes/subjectBytes < most || c.index.SubjectsErr() == nil
+}
+
+func (s *scheduling) forget(subject string) {
+	if _, ok := s.bySubject[subject]; ok {
+		delete(s.bySubject, subject)
+		s.nameBytes -= len(subject)
+	}
 }
 
 // advanceSchedule applies a record that a schedule has fired, or by which a client ends it.
@@ -90,7 +118,7 @@ func (c *Core) advanceSchedule(subject string, r *record.Record) {
 	}
 	next := string(header(r, nats.HeaderScheduleNext))
 	if next == nats.SchedulePurge {
-		delete(c.scheduling.bySubject, subject)
+		c.scheduling.forget(subject)
 		c.index.Remove(o.offset)
 	} else if due, err := time.Parse(time.RFC3339Nano, next); err == nil {
 		c.changeDue(subject, o, r, ceilMs(due))
@@ -113,11 +141,16 @@ func (c *Core) setDue(subject string, o occurrence) occurrence {
 		o.dueMs = max(o.dueMs, saved)
 	}
 	if o.dueMs == neverDue {
-		delete(s.bySubject, subject)
+		if s.forget(subject); c.index.Has(o.offset) { // it is still listed, and ending it needed no permission to delete
+			c.reportBadSchedule(o.offset, errEnded)
+		}
 		return o
 	}
 	if s.bySubject == nil {
 		s.bySubject = map[string]occurrence{}
+	}
+	if _, ok := s.bySubject[subject]; !ok {
+		s.nameBytes += len(subject)
 	}
 	s.bySubject[subject] = o
 	heap.Push(&s.order, o)
@@ -137,6 +170,8 @@ func (c *Core) pruneSchedules() {
 	for subject, o := range s.bySubject { // the order of the heap is total, so that of the map has no effect
 		if c.index.Has(o.offset) {
 			kept[subject], order = o, append(order, o)
+		} else {
+			s.nameBytes -= len(subject)
 		}
 	}
 	heap.Init(&order)

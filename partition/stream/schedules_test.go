@@ -2,6 +2,8 @@ package stream
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,4 +97,85 @@ func TestScheduleStatus(t *testing.T) {
 	same(t, "without a rollup", status(), ScheduleStatus{Bad: 1, FirstBad: BadSchedule{offset, schedule.ErrNoRollup}})
 	got[Removed](t, w, Remove{Offset: offset})
 	same(t, "deleted", status(), ScheduleStatus{})
+}
+
+func scheduled(key, pattern string, headers ...string) Proposal {
+	return proposal(key, "v", append(headers, nats.HeaderSchedule, pattern, nats.HeaderScheduleTarget, "s.out", nats.HeaderRollup, "sub")...)
+}
+
+// Goal: the status names a schedule that a plain message has ended, since the stream still lists it. Method: such a message and a
+// restart; then a new schedule, which replaces another.
+func TestEndedScheduleIsReported(t *testing.T) {
+	w := worldWithSchedule(t, "@every 1h")
+	fill(t, w, "job")
+	for range 2 {
+		same(t, "ended", got[ScheduleStatus](t, w, CheckSchedules{}), ScheduleStatus{Bad: 1, FirstBad: BadSchedule{1, errEnded}})
+		w.restart()
+	}
+	got[Published](t, w, Publish{Records: []Proposal{scheduled("job", "@hourly"), scheduled("job", "@daily")}})
+	same(t, "replaced", got[ScheduleStatus](t, w, CheckSchedules{}), ScheduleStatus{})
+}
+
+// Goal: a schedule whose target a later transform makes unwritable fires nowhere, and is reported. Method: each such transform; the
+// control has a valid one.
+func TestTransformedTargets(t *testing.T) {
+	for destination, fires := range map[string]bool{
+		"s.other": true, nats.AdvisoryPrefix + "STREAM.DELETED.$1": false, strings.Repeat("x", nats.MaxLineBytes-3) + ".$1": false,
+	} {
+		w := worldWithSchedule(t, "@every 1h")
+		rules := *w.settings.Stream
+		rules.Transform = &config.Mapping{Source: "s.*", Destination: destination}
+		w.configure(settingsOf(&rules))
+		w.run(61*time.Minute, nil)
+		same(t, "it fires", len(w.log) == 3, fires)
+		same(t, "it is reported", got[ScheduleStatus](t, w, CheckSchedules{}).FirstBad.Err == schedule.ErrTransformedTarget, !fires)
+	}
+}
+
+// Goal: schedules write at most MaxFiringRate, take turns at it, and the status says so while it lasts. Method: schedules that would copy
+// a source at six times that rate. The control has one of them.
+func TestFiringRate(t *testing.T) {
+	const size, lasts = MaxFiringRate / 2, 30 * time.Second
+	for schedules, throttled := range map[int]bool{1: false, 12: true} {
+		w := worldWithSchedule(t, "@every 1h")
+		got[Published](t, w, Publish{Records: []Proposal{proposal("source", strings.Repeat("x", size))}})
+		for i := range schedules {
+			got[Published](t, w, Publish{Records: []Proposal{scheduled(strconv.Itoa(i), "@every 1s", nats.HeaderScheduleSource, "s.source")}})
+		}
+		w.run(lasts, nil)
+		if n := (len(w.log) - 3 - schedules) * size; n > int((lasts+firingBurst)/time.Second)*MaxFiringRate+roundBytes+size {
+			t.Errorf("%d schedules have written %d bytes", schedules, n)
+		}
+		before, fired := len(w.log), map[string]bool{}
+		w.run(lasts/2, nil)
+		for _, r := range w.log[before:] {
+			fired[string(header(&r.Record, nats.HeaderScheduler))] = true
+		}
+		same(t, "schedules that still fire", len(fired), schedules)
+		same(t, "throttled", got[ScheduleStatus](t, w, CheckSchedules{}).Throttled, throttled)
+		got[Removed](t, w, Purge{})
+		w.run(2*throttledReported, nil)
+		same(t, "after a purge", got[ScheduleStatus](t, w, CheckSchedules{}), ScheduleStatus{})
+	}
+}
+
+// Goal: the subject limit bounds the pending schedules however they come. Method: twice as many from another gateway; then one publish
+// of each coupling.
+func TestScheduleLimit(t *testing.T) {
+	const most = 10
+	w := newWorld(1, &config.Stream{AllowSchedules: true, AllowRollup: true, AllowAtomic: true})
+	w.settings.MaxSubjects = most
+	for i := range 2 * most {
+		w.produceRecord(scheduled(strconv.Itoa(i), "@hourly").Record, false)
+	}
+	w.run(time.Second, nil)
+	for range 2 {
+		w.restart()
+		same(t, "status", got[ScheduleStatus](t, w, CheckSchedules{}), ScheduleStatus{Bad: most, FirstBad: BadSchedule{most, errTooManySchedules}})
+		same(t, "pending", len(w.life.scheduling.bySubject), most)
+	}
+	for _, coupling := range []Coupling{Independent, UntilRejected, Atomic} {
+		p := Publish{Coupling: coupling, Records: []Proposal{scheduled("more", "@hourly")}}
+		same(t, "verdict", got[Published](t, w, p).Receipts[0].Verdict, Failed)
+	}
 }

@@ -92,7 +92,7 @@ func (c *Core) serve() {
 		for len(c.waiters) > 0 && c.waiters[0].Body == nil {
 			c.waiters[0], c.waiters = nil, c.waiters[1:]
 		}
-		if len(c.waiters) == 0 || !c.ready() || c.waiters[0].View.LastStable > c.index.End() {
+		if len(c.waiters) == 0 || !c.ready() || c.waiters[0].View.LastStable > c.index.End() || c.awaitsBoundary(c.waiters[0]) {
 			return
 		}
 		w := c.waiters[0]

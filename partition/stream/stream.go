@@ -55,6 +55,8 @@ type Core struct {
 	totals     totals
 	scheduling scheduling
 
+	republishing republishing
+
 	sourcing  sourcing
 	positions positions
 	tails     []*tail // of the streams that copy this one
@@ -93,7 +95,7 @@ func (c *Core) Step(now time.Time, inputs ...Input) Effects {
 	if c.stopped != nil && !c.awaitsAppends() {
 		return Effects{Stop: c.stopped}
 	}
-	c.out = Effects{}
+	c.out, c.republishing.bytes = Effects{}, 0
 	c.setTime(now)
 	for _, in := range inputs {
 		c.accept(in)

@@ -9,7 +9,9 @@ import (
 // Goal: the header of a copy is read as it was written, and none with more fields is. Method: seeded fields.
 func TestStreamSourceRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	word := func() string { return strings.Repeat([]string{"a.", ">", "\f", "é", "{{wildcard(1)}}"}[r.IntN(5)], 1+r.IntN(3)) }
+	word := func() string {
+		return strings.Repeat([]string{"a.", ">", "\f", "é", "{{wildcard(1)}}"}[r.IntN(5)], 1+r.IntN(3))
+	}
 	for range 1000 {
 		want := StreamSource{word(), r.Uint64(), word(), word(), word(), word()}
 		text := want.Append(nil)

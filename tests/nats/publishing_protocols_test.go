@@ -187,20 +187,18 @@ func TestPublishingForgesNoAdvisory(t *testing.T) {
 	p.api("STREAM.UPDATE.s", settings+`,"republish":{"src":"s.*","dest":"$JS.EVENT.ADVISORY.STREAM.CREATED.$1"}}`, "must begin with")
 	p.api("STREAM.UPDATE.s", settings+`,"subject_transform":{"src":"s.as.*","dest":"`+advisory+`$1"}}`, `"state"`)
 	for want, response := range map[string][]byte{
-		"10190":    p.request("§.job", "", scheduleAt(0), "Nats-Schedule-Target: "+advisory+"orders"),
-		"reserved": p.request("§.as.orders", ""),
+		"10190":         p.request("§.job", "", scheduleAt(0), "Nats-Schedule-Target: "+advisory+"orders"),
+		"reserved":      p.request("§.as.orders", ""),
+		"transforms it": p.request("§.job", "", scheduleAt(0), "Nats-Schedule-Target: §.as.orders"),
 	} {
 		if !strings.Contains(string(response), want) {
 			t.Errorf("got %s, want %s", response, want)
 		}
 	}
-	if p.produce(p.kafka(), scheduleAt(0), "Nats-Rollup: sub", "Nats-Schedule-Target: "+advisory+"orders") == nil {
-		t.Error("a Kafka client may schedule one")
-	}
-	p.ask("§.job", "", scheduleAt(0), "Nats-Schedule-Target: §.as.orders")
-	p.awaitSequence(2)
-	if p.stored(2); !strings.HasPrefix(p.lines[len(p.lines)-1], "2: §.a§.order§ ") {
-		t.Errorf("a transformed target is stored as %s", p.lines[len(p.lines)-1])
+	for _, target := range []string{advisory + "orders", "s.as.orders"} {
+		if p.produce(p.kafka(), scheduleAt(0), "Nats-Rollup: sub", "Nats-Schedule-Target: "+target) == nil {
+			t.Errorf("a Kafka client may schedule a message to %s", target)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ var publishingScenarios = map[string]func(*script){
 	"atomic": atomicBatches, "conditions": atomicConditions, "large": largeBatches, "fast": fastBatches, "gaps": fastGaps,
 	"counter": counters, "first": firstSequence, "transform": transforms, "republish": republishing, "once": schedulesOnce,
 	"repeat": schedulesRepeated, "invalid": invalidSchedules, "settings": invalidSettings, "deleted": deletedTotals,
+	"ended": schedulesEnded,
 }
 
 const commit = "Nats-Batch-Commit: 1"
@@ -185,6 +186,16 @@ func schedulesOnce(s *script) {
 	s.until("the schedules are gone", func() bool { return s.state().Msgs == 3 })
 	s.contents()
 	s.configure("UPDATE", `"allow_msg_ttl":true`)
+}
+
+// schedulesEnded has a plain message end a schedule. The second schedule is due later, and shows that the first would have fired.
+func schedulesEnded(s *script) {
+	s.configure("CREATE", `"allow_msg_schedules":true`)
+	s.ask("§.job", "ended", scheduleAt(3*time.Second), "Nats-Schedule-Target: §.out")
+	s.ask("§.job", "plain")
+	s.ask("§.other", "fires", scheduleAt(4*time.Second), "Nats-Schedule-Target: §.out")
+	s.awaitSequence(4)
+	s.stored(4)
 }
 
 func schedulesRepeated(s *script) {

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	streamactor "github.com/millstream-io/millstream/actors/stream"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition"
@@ -112,22 +111,16 @@ func (l partitionLog) keep(frame []byte, expectEnd *record.Offset, deadline time
 	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) { done(cmp.Or(err, a.Err)) })
 }
 
-// checkOrigins is checkSchedules for a mirror or sources.
-func (h *Host) checkOrigins(p broker.LocalReplica, term uint64) <-chan []Problem {
-	done, deadline, topic := make(chan []Problem, 1), h.c.Now().Add(flushTimeout), p.Topic().Name
-	ref, _ := h.activate(p, term)
-	ref.Ask(deadline, streamactor.Request{Body: stream.Describe{}, Deadline: deadline}, func(response any, _ error) {
-		d, _ := response.(stream.Description)
-		var problems []Problem
-		for _, s := range d.Sources {
-			if s.Problem != "" {
-				problems = append(problems, Problem{
-					topic, fmt.Sprintf("stream %s does not copy all messages: %s", topic, s.Problem),
-					"`nats stream info " + streamName(topic) + "` shows each origin; a loss is reported for a day",
-				})
-			}
+// originProblems returns those of a mirror or of sources.
+func originProblems(topic string, response any) (problems []Problem) {
+	d, _ := response.(stream.Description)
+	for _, s := range d.Sources {
+		if s.Problem != "" {
+			problems = append(problems, Problem{
+				topic, fmt.Sprintf("stream %s does not copy all messages: %s", topic, s.Problem),
+				"`nats stream info " + streamName(topic) + "` shows each origin; a loss is reported for a day",
+			})
 		}
-		done <- problems
-	})
-	return done
+	}
+	return problems
 }

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -31,7 +32,7 @@ type Problem struct {
 
 // Problems lists those of the streams that this node leads. It waits for the streams with schedules or origins until ctx ends.
 func (h *Host) Problems(ctx context.Context) (all []Problem) {
-	var checks []<-chan []Problem
+	var checks []check
 	for p := range h.c.Replicas().All() {
 		term, err := p.Term()
 		if err != nil || p.Topic() == nil {
@@ -43,19 +44,14 @@ func (h *Host) Problems(ctx context.Context) (all []Problem) {
 		}
 		all = slices.Concat(all, h.republishProblems(t), h.advisoryProblems(t))
 		if s := t.Config.Stream; s.AllowSchedules && !s.Sealed {
-			checks = append(checks, h.checkSchedules(p, term))
+			checks = append(checks, h.ask(p, term, "schedules", stream.CheckSchedules{}, scheduleProblems))
 		}
 		if len(t.Config.Stream.Origins()) > 0 {
-			checks = append(checks, h.checkOrigins(p, term))
+			checks = append(checks, h.ask(p, term, "origins", stream.Describe{}, originProblems))
 		}
 	}
-	for _, done := range checks {
-		select {
-		case problems := <-done:
-			all = append(all, problems...)
-		case <-ctx.Done():
-			return all
-		}
+	for _, c := range checks {
+		all = append(all, c.await(ctx)...)
 	}
 	return all
 }
@@ -86,18 +82,61 @@ func (h *Host) advisoryProblems(t *placement.Topic) []Problem {
 // isDenial is false while the node starts, and does not know its ACLs yet.
 func isDenial(err error) bool { return err != nil && fault.CodeOf(err) != fault.LoginUnavailable }
 
-// checkSchedules reports nothing for a stream that does not respond: its requests have errors of their own.
-func (h *Host) checkSchedules(p broker.LocalReplica, term uint64) <-chan []Problem {
-	done, deadline, topic := make(chan []Problem, 1), h.c.Now().Add(flushTimeout), p.Topic().Name
-	ref, _ := h.activate(p, term) // the zero Ref rejects a request at once
-	ref.Ask(deadline, streamactor.Request{Body: stream.CheckSchedules{}, Deadline: deadline}, func(response any, _ error) {
-		status, _ := response.(stream.ScheduleStatus)
-		done <- scheduleProblems(topic, status)
-	})
-	return done
+// check is a request to a stream for the problems of one of its features.
+type check struct {
+	topic, feature string
+	problems       func(topic string, response any) []Problem
+	response       chan any // or an error
 }
 
-func scheduleProblems(topic string, s stream.ScheduleStatus) (problems []Problem) {
+func (h *Host) ask(p broker.LocalReplica, term uint64, feature string, request any, problems func(string, any) []Problem) check {
+	c, deadline := check{p.Topic().Name, feature, problems, make(chan any, 1)}, h.c.Now().Add(flushTimeout)
+	ref, err := h.activate(p, term)
+	if err != nil {
+		c.response <- err
+		return c
+	}
+	ref.Ask(deadline, streamactor.Request{Body: request, Deadline: deadline}, func(response any, err error) {
+		if err != nil {
+			response = err
+		}
+		c.response <- response
+	})
+	return c
+}
+
+// await reports a stream that does not respond too: it may well be doing nothing.
+func (c check) await(ctx context.Context) []Problem {
+	var response any
+	select {
+	case response = <-c.response:
+	case <-ctx.Done():
+		if response = errors.New("it has not responded in time"); len(c.response) > 0 {
+			response = <-c.response
+		}
+	}
+	err, failed := response.(error)
+	switch code := fault.CodeOf(err); {
+	case !failed:
+		return c.problems(c.topic, response)
+	case code == fault.NotLeader, code == fault.FencedLeaderEpoch: // the next leader reports it
+		return nil
+	}
+	return []Problem{{
+		c.topic, fmt.Sprintf("the state of the %s of stream %s is unknown: %v", c.feature, c.topic, err),
+		"a new leader reads the stream's log first, so check again; if this lasts, `nats stream info " + streamName(c.topic) + "` says why",
+	}}
+}
+
+func scheduleProblems(topic string, response any) (problems []Problem) {
+	s, _ := response.(stream.ScheduleStatus)
+	if s.Throttled {
+		problems = append(problems, Problem{
+			topic, fmt.Sprintf("the schedules of stream %s are late, and skip occurrences: they would write over %d MiB/s", topic,
+				stream.MaxFiringRate>>20),
+			"remove repeated schedules, make them smaller or less frequent, or spread them over more streams",
+		})
+	}
 	if s.Held {
 		problems = append(problems, Problem{
 			topic, fmt.Sprintf("the schedules of stream %s wait for the transaction that is open at offset %d", topic, s.HeldAt),
@@ -123,6 +162,7 @@ func (h *Host) republisher(p broker.LocalReplica) func([]nats.Message) {
 		if table := h.c.Table(); table != decided {
 			t := table.ByID[p.Partition().Topic]
 			if t == nil || !h.knowsOwnerOf(t.Name, t.Config.Stream) {
+				h.c.Count(stream.Counts{Unrepublished: len(messages)})
 				return
 			}
 			worked := len(problems) == 0
@@ -133,6 +173,8 @@ func (h *Host) republisher(p broker.LocalReplica) func([]nats.Message) {
 		}
 		if len(problems) == 0 {
 			h.c.Republish(messages)
+		} else {
+			h.c.Count(stream.Counts{Unrepublished: len(messages)})
 		}
 	}
 }

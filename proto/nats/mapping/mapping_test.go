@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/proto/nats"
@@ -50,8 +51,30 @@ func FuzzMap(f *testing.F) {
 			return
 		}
 		got, ok := m.Map(subject, highest)
-		if !nats.ValidFilter(m.Filter()) || ok && nats.ValidSubject(got) && !nats.Match(m.Filter(), got) {
+		if len(got) > nats.MaxLineBytes || !nats.ValidFilter(m.Filter()) || ok && nats.ValidSubject(got) && !nats.Match(m.Filter(), got) {
 			t.Errorf("%q is not in %q", got, m.Filter())
 		}
 	})
+}
+
+// Goal: a mapping makes little work and no long subject of any input. Method: each limit, and the size just within it.
+func TestLimits(t *testing.T) {
+	for destination, accepted := range map[string]bool{
+		"a" + strings.Repeat(".$1", maxReads): true, "a" + strings.Repeat(".$1", maxReads+1): false,
+		"{{partition(2" + strings.Repeat(",1", maxReads+1) + ")}}": false, "a" + strings.Repeat(".{{partition(2)}}", maxReads+1): false,
+		strings.Repeat("a", nats.MaxLineBytes): true, strings.Repeat("a", nats.MaxLineBytes+1): false,
+	} {
+		if _, err := Parse("*", destination); (err == nil) != accepted {
+			t.Errorf("%.30s… of %d bytes: %v", destination, len(destination), err)
+		}
+	}
+	for _, c := range []struct {
+		destination string
+		in, out     int
+	}{{"$1.$1", 2047, 4095}, {"$1.$1", 2048, 0}, {"a", 4096, 1}, {"a", 4097, 0}, {"{{sliceFromLeft(1,1)}}", 2049, 0}} {
+		m, _ := Parse("*", c.destination)
+		if got, ok := m.Map(strings.Repeat("x", c.in), highest); !ok || len(got) != c.out {
+			t.Errorf("%+v: %d bytes", c, len(got))
+		}
+	}
 }

@@ -21,6 +21,9 @@ var (
 	ErrSource  = errors.New("message schedules source is invalid")
 )
 
+// ErrTransformedTarget is for a schedule whose stream cannot store its messages.
+var ErrTransformedTarget = errors.New(ErrTarget.Error() + ": the stream transforms it to an advisory, or to an invalid or too long subject")
+
 // Schedule says when to write which message.
 type Schedule struct {
 	Target string // the subject of the messages

@@ -88,8 +88,10 @@ func (st *streamView) transformed(subject []byte) ([]byte, *apiError) {
 	switch {
 	case !ok:
 		return subject, nil
-	case !nats.ValidSubject(mapped) || len(mapped) > nats.MaxLineBytes:
-		return nil, errBadRequest.withText("the stream transforms subject %.200q to %.200q, which is invalid or too long", subject, mapped)
+	case mapped == "":
+		return nil, errBadRequest.withText("the stream transforms subject %.200q to one that is empty or too long", subject)
+	case !nats.ValidSubject(mapped):
+		return nil, errBadRequest.withText("the stream transforms subject %.200q to %.200q, which is invalid", subject, mapped)
 	case nats.IsAdvisory([]byte(mapped)) && !nats.IsAdvisory(subject):
 		return nil, errBadRequest.withText("the stream transforms subject %.200q to %.200q, which is reserved for advisories", subject, mapped)
 	}

@@ -4,6 +4,7 @@ package jetstream
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -77,6 +78,7 @@ func (p *proposal) checkSchedule(st *streamView) *apiError {
 		return scheduleError(err)
 	}
 	rollup := string(p.header(nats.HeaderRollup))
+	_, writable := st.transform.Redirect(s.Target, rand.IntN)
 	switch _, fires := s.First(time.Now()); {
 	case !fires:
 		return scheduleError(schedule.ErrPattern)
@@ -84,6 +86,8 @@ func (p *proposal) checkSchedule(st *streamView) *apiError {
 		return errNoTTL
 	case !st.stores(s.Target):
 		return scheduleError(schedule.ErrTarget)
+	case !writable:
+		return scheduleError(schedule.ErrTarget).withText("%v", schedule.ErrTransformedTarget)
 	case s.Source != "" && !st.stores(s.Source):
 		return scheduleError(schedule.ErrSource)
 	case rollup == "":
