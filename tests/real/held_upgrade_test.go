@@ -32,6 +32,7 @@ func heldUpgradeGoesBack(t *testing.T, r harness.Release) {
 	site.round()
 
 	u.upgradeNode(0, this)
+	site.expectJetStreamToWait("when every node has a build")
 	oldFirst := u.Servers[1].GRPC() + "," + u.Servers[2].GRPC() + "," + u.Servers[0].GRPC()
 	if out := runBuild(t, this, "cluster", "upgrade", "hold", "--addr", oldFirst); !strings.Contains(out, "held open at "+r.Version) {
 		t.Fatalf("a hold through the addresses of all nodes: %s", out)
@@ -86,6 +87,7 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	site.backUp()
 	site.expectMirrorsToWait()
 	site.expectTablesToWait()
+	site.expectJetStreamToWait("the upgrade is held open")
 	node.Kill()
 	site.expectUploadsToWait(dir)
 
