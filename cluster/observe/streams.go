@@ -36,7 +36,7 @@ func newStreams(r *prometheus.Registry) *Streams {
 		queues:      gauge(r, "millstream_queue_awake_queues", "Queues of the streams that have an actor on this node."),
 
 		unrepublished: counter(r, "millstream_stream_unrepublished_records_total", "Records that streams have dropped instead of republishing."),
-		republishGaps: counter(r, "millstream_stream_republish_gaps_total",
+		republishGaps: counter(r, "millstream_stream_republish_restarts_total",
 			"Starts of republishing streams on this node, before each of which records may not have been republished."),
 	}
 }

@@ -171,7 +171,8 @@ func TestScheduleLimit(t *testing.T) {
 	w.run(time.Second, nil)
 	for range 2 {
 		w.restart()
-		same(t, "status", got[ScheduleStatus](t, w, CheckSchedules{}), ScheduleStatus{Bad: most, FirstBad: BadSchedule{most, errTooManySchedules}})
+		want := ScheduleStatus{Bad: most, FirstBad: BadSchedule{most, errTooManySchedules}}
+		same(t, "status", got[ScheduleStatus](t, w, CheckSchedules{}), want)
 		same(t, "pending", len(w.life.scheduling.bySubject), most)
 	}
 	for _, coupling := range []Coupling{Independent, UntilRejected, Atomic} {

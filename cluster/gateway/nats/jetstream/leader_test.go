@@ -27,7 +27,7 @@ func (*stuckLeader) Topics(caller.Who) []broker.Topic {
 }
 
 func (*stuckLeader) Cluster(caller.Who) (c broker.Cluster) {
-	c.Members = make([]broker.Member, 2)
+	c.Members = []*placement.Member{{ID: 1}, {ID: 2}}
 	return c
 }
 
