@@ -150,7 +150,9 @@ func (s *Service) captureLast(queues *captureQueues) {
 func (s *Service) captureWithRetries(name string, batch []*advisory) {
 	for delay := captureBackoff.Min; len(batch) > 0; delay = captureBackoff.Next(delay) {
 		batch = s.capture(batch, s.now().Add(leaderWait))
-		if len(batch) == 0 || s.closed() || s.wall().Sub(batch[0].Time) > captureTimeout {
+		unstored := len(batch)
+		batch = slices.DeleteFunc(batch, func(a *advisory) bool { return s.wall().Sub(a.Time) > captureTimeout })
+		if s.lose(name, unstored-len(batch)); len(batch) == 0 || s.closed() {
 			break
 		}
 		select {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -21,6 +22,7 @@ import (
 type captureWorld struct {
 	pumpWorld
 	stored atomic.Int64
+	back   atomic.Bool // "down" is available again
 }
 
 func (*captureWorld) Listening(string) (anywhere, here bool) { return false, false }
@@ -36,7 +38,7 @@ func (*captureWorld) Topics(caller.Who) (all []broker.Topic) {
 }
 
 func (w *captureWorld) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
-	if at.TopicID != (record.TopicID{1}) {
+	if at.TopicID != (record.TopicID{1}) && !w.back.Load() {
 		done(stream.Published{}, fault.LeaderNotAvailable)
 		return
 	}
@@ -67,6 +69,26 @@ func TestCapturesAreIndependent(t *testing.T) {
 		s.Close()
 		if text := log.String(); lost.Load() != flood || !strings.Contains(text, "stream=down") || strings.Contains(text, "stream=up") {
 			t.Errorf("%d are lost, and the log says:\n%s", lost.Load(), text)
+		}
+	})
+}
+
+// Goal: each advisory waits for its own time, whatever shares its batch. Method: one a second during an outage of twice that time.
+func TestCapturesExpireOneByOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const kept = int64(captureTimeout / time.Second)
+		var lost atomic.Int64
+		w := &captureWorld{}
+		s := New(w, w, Options{Logger: slog.New(slog.DiscardHandler), Unstored: func(Loss) { lost.Add(1) }})
+		defer s.Close()
+		for range 2 * kept {
+			s.advise(advisory{event: "STREAM.CREATED", Stream: "down"})
+			<-time.After(time.Second)
+		}
+		w.back.Store(true)
+		<-time.After(captureTimeout)
+		if stored := w.stored.Load(); stored < kept-1 || lost.Load() == 0 || stored+lost.Load() != 2*kept {
+			t.Errorf("%d are stored, and %d are lost", stored, lost.Load())
 		}
 	})
 }

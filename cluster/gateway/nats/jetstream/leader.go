@@ -110,13 +110,13 @@ func (s *Service) transfer(who caller.Who, st *streamView, from, to record.Membe
 		"try again when they are current%s", stepDownTimeout, pinned)
 }
 
-// awaitCurrent reports false if the leader says until the deadline that a follower is not in sync.
+// awaitCurrent reports whether the leader says, by the deadline, that a follower is in sync.
 func (r *request) awaitCurrent(st *streamView, node record.MemberID, deadline time.Time) bool {
 	poll := time.NewTicker(stepDownRetry / 10)
 	defer poll.Stop()
 	for ; r.s.now().Before(deadline) && !r.s.closed(); <-poll.C {
 		r.askForFollowers(st)
-		if !slices.ContainsFunc(r.followers, func(f stream.Follower) bool { return f.Node == node && !f.InSync }) {
+		if slices.ContainsFunc(r.followers, func(f stream.Follower) bool { return f.Node == node && f.InSync }) {
 			return true
 		}
 	}
