@@ -39,14 +39,15 @@ func (b *Broker) admitSchedules(t *placement.Topic, batch record.Batch) error {
 
 func checkSchedule(t *placement.Topic, r *record.Record, now time.Time) error {
 	stream := t.Config.Stream
-	s, err := schedule.ParseStored(string(nats.AppendSubject(nil, stream.Prefix, r.Key)), r.Headers, time.LoadLocation)
+	subject := string(nats.AppendSubject(nil, stream.Prefix, r.Key))
+	s, err := schedule.ParseStored(subject, r.Headers, time.LoadLocation)
 	if err != nil {
 		return err
 	}
 	stores := func(subject string) bool {
 		return slices.ContainsFunc(stream.Subjects, func(filter string) bool { return nats.Match(filter, subject) })
 	}
-	_, writable := stream.Transform.Compile().Redirect(s.Target, rand.IntN)
+	_, unwritable := s.TargetAfter(stream.Transform.Compile(), subject, rand.IntN)
 	switch _, fires := s.First(now); {
 	case !fires:
 		return schedule.ErrPattern
@@ -54,8 +55,8 @@ func checkSchedule(t *placement.Topic, r *record.Record, now time.Time) error {
 		return schedule.ErrTTL
 	case !stores(s.Target):
 		return schedule.ErrTarget
-	case !writable:
-		return schedule.ErrTransformedTarget
+	case unwritable != nil:
+		return unwritable
 	case s.Source != "" && !stores(s.Source):
 		return schedule.ErrSource
 	}

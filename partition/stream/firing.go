@@ -133,11 +133,9 @@ func (c *Core) chooseContent(f *firing) (err error) {
 		if f.schedule, err = schedule.Parse(f.subject, records[f.offset].Headers, c.zone); err != nil {
 			return err
 		}
-		var writable bool
-		if f.target, writable = c.mappings.transform.Redirect(f.schedule.Target, c.random().IntN); !writable {
-			return schedule.ErrTransformedTarget
+		if f.target, err = f.schedule.TargetAfter(c.mappings.transform, f.subject, c.random().IntN); err != nil {
+			return err
 		}
-		delete(c.scheduling.bad, f.offset) // the transform may have changed
 	}
 	if records[f.content] != nil {
 		return nil
@@ -207,7 +205,6 @@ func (c *Core) decideFiring(d *draft, p *publishing) bool {
 		return true
 	}
 	c.measure(&r)
-	c.chargeFiring(&p.firings[p.next], &r.Record)
 	d.fires = true
 	c.store(d, p, &r)
 	return true
@@ -220,6 +217,7 @@ func (c *Core) onFired(p *publishing) {
 		heap.Push(&s.order, p.firings[i].occurrence)
 		if r.Verdict == Stored {
 			s.through = max(s.through, record.Offset(r.Sequence))
+			c.chargeFiring(&p.firings[i], &p.proposals[i].Record)
 		}
 		failed = failed || r.Verdict == Failed
 	}

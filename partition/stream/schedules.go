@@ -16,9 +16,11 @@ import (
 	"container/heap"
 	"errors"
 	"maps"
+	"reflect"
 	"strconv"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/nats/schedule"
 	"github.com/millstream-io/millstream/proto/record"
@@ -63,6 +65,11 @@ func isSchedule(r *record.Record) bool {
 	return len(header(r, nats.HeaderSchedule)) > 0 && string(header(r, nats.HeaderRollup)) == "sub"
 }
 
+// changesSchedules reports whether other schedules may fire under the new rules of a stream than under the old ones.
+func changesSchedules(old, rules *config.Stream) bool {
+	return rules.AllowSchedules != old.AllowSchedules || rules.AllowSchedules && !reflect.DeepEqual(rules.Transform, old.Transform)
+}
+
 // shortened returns a subject as the index has it.
 func shortened(subject []byte) string { return string(nats.Shorten(bytes.Clone(subject))) }
 
@@ -88,6 +95,10 @@ func (c *Core) followSchedules(r *record.Record, subject string) {
 	if err == nil {
 		if due, ok := s.First(e.Time); ok {
 			c.setDue(e.Subject, occurrence{r.Offset, ceilMs(due)})
+			// It is pending all the same, since the log may have messages that it fired under an earlier transform.
+			if _, err := s.TargetAfter(c.mappings.transform, subject, c.random().IntN); err != nil {
+				c.reportBadSchedule(r.Offset, err)
+			}
 			return
 		}
 		err = schedule.ErrPattern

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -116,19 +117,27 @@ func TestEndedScheduleIsReported(t *testing.T) {
 	same(t, "replaced", got[ScheduleStatus](t, w, CheckSchedules{}), ScheduleStatus{})
 }
 
-// Goal: a schedule whose target a later transform makes unwritable fires nowhere, and is reported. Method: each such transform; the
-// control has a valid one.
+// Goal: a schedule whose target a later transform makes unwritable fires nowhere, is reported at once, and goes on without the transform.
+// Method: each such transform; the control has a valid one.
 func TestTransformedTargets(t *testing.T) {
 	for destination, fires := range map[string]bool{
-		"s.other": true, nats.AdvisoryPrefix + "STREAM.DELETED.$1": false, strings.Repeat("x", nats.MaxLineBytes-3) + ".$1": false,
+		"s.other": true, "s.job": false,
+		nats.AdvisoryPrefix + "STREAM.DELETED.$1": false, strings.Repeat("x", nats.MaxLineBytes-3) + ".$1": false,
 	} {
 		w := worldWithSchedule(t, "@every 1h")
 		rules := *w.settings.Stream
 		rules.Transform = &config.Mapping{Source: "s.*", Destination: destination}
 		w.configure(settingsOf(&rules))
-		w.run(61*time.Minute, nil)
+		w.run(time.Minute, nil)
+		same(t, "it is reported", errors.Is(got[ScheduleStatus](t, w, CheckSchedules{}).FirstBad.Err, schedule.ErrTransformedTarget), !fires)
+		w.run(time.Hour, nil)
 		same(t, "it fires", len(w.log) == 3, fires)
-		same(t, "it is reported", got[ScheduleStatus](t, w, CheckSchedules{}).FirstBad.Err == schedule.ErrTransformedTarget, !fires)
+		plain := rules
+		plain.Transform = nil
+		w.configure(settingsOf(&plain))
+		w.run(time.Minute, nil)
+		same(t, "records without the transform", len(w.log), 3)
+		same(t, "status without the transform", got[ScheduleStatus](t, w, CheckSchedules{}), ScheduleStatus{})
 	}
 }
 

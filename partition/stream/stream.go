@@ -229,7 +229,7 @@ func (c *Core) onConfigure(s Settings) {
 	switch {
 	case c.index == nil:
 	case s.Prefix != old.Prefix, s.maxSubjects() != old.maxSubjects(), !c.serving && s.Limits != old.Limits,
-		c.rules().AllowSchedules != rulesOf(old).AllowSchedules:
+		changesSchedules(rulesOf(old), c.rules()):
 		c.reindex()
 	case c.serving && (c.rules().Retention != rulesOf(old).Retention || s.Mirrored != old.Mirrored):
 		c.beginRetention()

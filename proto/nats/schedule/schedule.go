@@ -8,6 +8,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/nats/mapping"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -22,7 +23,8 @@ var (
 )
 
 // ErrTransformedTarget is for a schedule whose stream cannot store its messages.
-var ErrTransformedTarget = errors.New(ErrTarget.Error() + ": the stream transforms it to an advisory, or to an invalid or too long subject")
+var ErrTransformedTarget = errors.New(ErrTarget.Error() +
+	": the stream transforms it to the schedule's own subject, an advisory, or an invalid or too long subject")
 
 // Schedule says when to write which message.
 type Schedule struct {
@@ -132,4 +134,13 @@ func (s *Schedule) Next(due, now time.Time) (time.Time, bool) {
 		return s.First(now)
 	}
 	return next, ok
+}
+
+// TargetAfter returns where a stream with a transform, which may be nil, stores the messages of the schedule on a subject.
+func (s *Schedule) TargetAfter(transform *mapping.Mapping, subject string, random func(n int) int) (string, error) {
+	target, writable := transform.Redirect(s.Target, random)
+	if !writable || target == subject {
+		return "", ErrTransformedTarget
+	}
+	return target, nil
 }

@@ -78,7 +78,7 @@ func (p *proposal) checkSchedule(st *streamView) *apiError {
 		return scheduleError(err)
 	}
 	rollup := string(p.header(nats.HeaderRollup))
-	_, writable := st.transform.Redirect(s.Target, rand.IntN)
+	_, unwritable := s.TargetAfter(st.transform, subject, rand.IntN)
 	switch _, fires := s.First(time.Now()); {
 	case !fires:
 		return scheduleError(schedule.ErrPattern)
@@ -86,8 +86,8 @@ func (p *proposal) checkSchedule(st *streamView) *apiError {
 		return errNoTTL
 	case !st.stores(s.Target):
 		return scheduleError(schedule.ErrTarget)
-	case !writable:
-		return scheduleError(schedule.ErrTarget).withText("%v", schedule.ErrTransformedTarget)
+	case unwritable != nil:
+		return scheduleError(schedule.ErrTarget).withText("%v", unwritable)
 	case s.Source != "" && !st.stores(s.Source):
 		return scheduleError(schedule.ErrSource)
 	case rollup == "":
