@@ -62,6 +62,8 @@ type Ports struct {
 	Keep func(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(error))
 	// ReadOrigin reads the origin of a mirror or a source. It sets all fields of the response but Token.
 	ReadOrigin func(r stream.ReadOrigin, deadline time.Time, done func(stream.OriginRead))
+	// Charge counts bytes towards the quotas of a source's owner, in Receive.
+	Charge func(stream.Charge)
 	// Trim deletes the records before an offset.
 	Trim func(to record.Offset, deadline time.Time, done func(error))
 

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"time"
@@ -107,7 +108,9 @@ func (s *shell) start(c actors.Context) {
 	s.post, s.asked, s.settings, s.cancelFetch = c.Post(), c.Now(), s.p.Settings(), func() {}
 	s.cancelWatch = func() {}
 	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
-	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache, Zone: time.LoadLocation})
+	s.core = stream.New(stream.Config{
+		Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Secret: rand.Text(), Cache: s.p.Cache, Zone: time.LoadLocation,
+	})
 	s.stepper.Push(stream.Tick{})
 }
 
@@ -266,6 +269,9 @@ func (s *shell) copyOrigins(e stream.Effects, now time.Time) {
 	}
 	if e.Keep != nil {
 		s.p.Keep(e.Keep.Frame, e.Keep.ExpectEnd, deadline, func(err error) { post(stream.Kept{Err: err}) })
+	}
+	for _, charge := range e.Charges {
+		s.p.Charge(charge)
 	}
 	for _, r := range e.ReadOrigins {
 		token := r.Token

@@ -12,16 +12,21 @@ import (
 
 // needForMailbox checks the records for a topic, if that is a mailbox. bypasses inspects them, and is called only if that matters.
 func (a authorization) needForMailbox(topic string, bypasses func() bool) error {
-	app, actorType, isMailbox := mailbox.ParseTopic(topic)
-	if !isMailbox {
-		return nil
-	}
-	states := topicNamed(app + "-" + mailbox.StateStore(actorType) + "-changelog")
-	if a.may(access.Write, states) || !bypasses() {
+	states, isMailbox := statesOfMailbox(topic)
+	if !isMailbox || a.may(access.Write, states) || !bypasses() {
 		return nil
 	}
 	return a.forbid(access.Write, states, "a batch for a mailbox has an operator's command or an expiry, or is too large to be inspected",
 		"repair actors with `millstream actor`, and keep a compressed batch below 4 MiB of records")
+}
+
+// statesOfMailbox returns the changelog of a mailbox's actors.
+func statesOfMailbox(topic string) (_ access.Resource, isMailbox bool) {
+	app, actorType, isMailbox := mailbox.ParseTopic(topic)
+	if !isMailbox {
+		return access.Resource{}, false
+	}
+	return topicNamed(app + "-" + mailbox.StateStore(actorType) + "-changelog"), true
 }
 
 // mayBypassHandler reports whether a frame has such a record, or one that cannot be inspected.

@@ -29,6 +29,9 @@ func (a authorization) needOrigins(topic string, s, was *config.Stream) error {
 		if err == nil && a.table.Topics[topic] != nil {
 			err = a.need(access.Write, topicNamed(topic))
 		}
+		if states, isMailbox := statesOfMailbox(topic); err == nil && isMailbox { // a copy may be an operator's command
+			err = a.need(access.Write, states)
+		}
 		if err != nil {
 			return err
 		}
@@ -65,7 +68,7 @@ func (a authorization) reads(source *config.StreamSource) bool {
 	return a.may(access.Read, topicNamed(origin)) && (source.Queue == "" || a.may(access.Read, groupNamed(source.Queue)))
 }
 
-// movesSource reports whether a record may count as the copy of a source, which would then skip records.
+// movesSource reports whether a record may count as the copy of a source that is added later, which would then skip records.
 func movesSource(r *record.Record) bool {
 	return len(nats.HeaderValue(r.Headers, nats.HeaderStreamSource)) > 0
 }

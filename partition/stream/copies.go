@@ -31,7 +31,7 @@ func (c *Core) queueCopies(r *copyRound) {
 		}
 		origin := nats.StreamSource{
 			Stream: name, Sequence: sequence(from.Offset), Filters: filters, Destinations: destinations, Subject: string(nats.Shorten(subject)),
-			Tag: r.position.Tag,
+			Tag: r.position.Tag + r.position.proof(sequence(from.Offset)),
 		}
 		headers := append(slices.DeleteFunc(slices.Clone(from.Headers), concernsOnlyOrigin),
 			record.Header{Key: nats.HeaderStreamSource, Value: origin.Append(nil)})
@@ -43,6 +43,13 @@ func (c *Core) queueCopies(r *copyRound) {
 
 func concernsOnlyOrigin(h record.Header) bool {
 	return h.Key == nats.HeaderStreamSource || strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Nats-Batch-")
+}
+
+// dropInertRollup keeps a header that has removed nothing in the origin from removing records here.
+func (c *Core) dropInertRollup(round *copyRound, r *proposed) {
+	if round.inertRollups && c.rules().AllowRollup {
+		r.setHeader(nats.HeaderRollup, nil)
+	}
 }
 
 // keyOfCopy applies the first transform of the source that matches, and then the stream's own.
@@ -92,6 +99,7 @@ func (c *Core) decideCopy(d *draft, p *publishing, r *proposed) bool {
 	if r.copied, r.scheduler = true, nil; !c.rules().AllowCounter {
 		r.increment = nil
 	}
+	c.dropInertRollup(p.copies, r)
 	if c.isFull(d, r) || !c.prepare(d, p, c.needsOf(r)) {
 		return false
 	}
@@ -99,13 +107,20 @@ func (c *Core) decideCopy(d *draft, p *publishing, r *proposed) bool {
 		c.attach(d, p, Receipt{Verdict: Duplicate}, -1)
 		return true
 	}
-	if err := c.checkCopy(&r.Record); err != nil {
+	err := c.checkCopy(&r.Record)
+	if err == nil && c.rules().AllowRollup && len(header(&r.Record, nats.HeaderRollup)) > 0 {
+		err = p.copies.noRollups
+	}
+	if err != nil {
 		c.attach(d, p, Receipt{Verdict: Failed, Err: err}, -1)
 		return true
 	}
 	before := d.records
 	decided := c.decideOne(d, p, r)
-	d.copies = d.copies || d.records > before
+	if d.records > before {
+		d.copies = true
+		p.copies.written += record.RecordSize(&r.Record)
+	}
 	return decided
 }
 

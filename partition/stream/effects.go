@@ -32,6 +32,7 @@ type Effects struct {
 	BadSchedules []BadSchedule
 
 	ReadOrigins  []ReadOrigin
+	Charges      []Charge
 	CopyWarnings []string // about the mirror or the sources, for the log
 
 	Wake time.Time // when the core wants a Tick; zero: never

@@ -57,6 +57,7 @@ func (c *Core) onLoaded(in Loaded) {
 			c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
 			return
 		}
+		c.positions.rowless = len(in.Rows) == 0 && in.View.End > 0
 		c.checkPositions()
 		if err := c.restoreQueues(queue.StoredUnindexed); err != nil {
 			c.stop(err)

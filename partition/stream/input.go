@@ -29,6 +29,7 @@ type Settings struct {
 	StoresMissed bool // every node reads rows with a queue.Missed
 
 	Mirrored    bool          // only a mirror changes the log
+	Imported    bool          // the log is, or began as, a copy from another cluster or an archive
 	FirstCopied record.Offset // the log never had a record below it, so no queue has missed one there
 }
 

@@ -47,6 +47,7 @@ func (c *Core) appendMirrored(r *copyRound) {
 		}
 		must(run.Append(&copied.Record) == nil, "a record within max.message.bytes does not fit a batch")
 		r.appending = copied.Record.Offset + 1
+		r.written += record.RecordSize(&copied.Record)
 	}
 	if closeRun(); r.appending == 0 {
 		c.endRound(r, r.count, err)
@@ -60,6 +61,7 @@ func (c *Core) admitMirrored(r *copyRound, copied *proposed, added *additions) (
 	if c.rules().Sealed {
 		return refusalOf(Receipt{Verdict: Sealed})
 	}
+	c.dropInertRollup(r, copied)
 	if copied.Record.Key, err = c.keyOfCopy(r.feed, nats.AppendSubject(nil, r.Prefix, copied.Record.Key)); err != nil {
 		return err
 	}

@@ -15,11 +15,14 @@ package stream
 // Writes and deletions through other gateways, and retention.bytes, can still remove it. The sources then report that they may repeat
 // records.
 //
+// Any writer can write that header, so it ends with a proof that only the stream can make.
+//
 // A mirror's copies have no header: its log ends where it is in the origin. Its row only names the origin, and spares it the records
 // that its filters exclude.
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -47,7 +50,9 @@ const noticeFor = 24 * time.Hour
 // position is the row of one source.
 type position struct {
 	Origin  record.TopicID `json:"origin"`            // zero until the origin is found
-	Tag     string         `json:"tag"`               // ends the header of the copies from that origin
+	Tag     string         `json:"tag"`               // in the header of the copies from that origin
+	Secret  string         `json:"secret"`            // of their proofs
+	Topic   record.TopicID `json:"topic"`             // that made the secret; a restored copy of a stream has another
 	Next    record.Offset  `json:"next"`              // all records before it are copied, or not to be copied
 	Seen    Reached        `json:"seen"`              // of the origin's log
 	Stopped bool           `json:"stopped,omitempty"` // for good: Notice says why
@@ -55,6 +60,7 @@ type position struct {
 	Started bool           `json:"started,omitempty"` // it has a record from the start time on
 	Mirror  bool           `json:"mirror,omitempty"`
 
+	Rowless    bool `json:"rowless,omitempty"`    // the stream had this source, and records, but no rows
 	Unsearched bool `json:"unsearched,omitempty"` // see inherit.go
 	Inherited  bool `json:"inherited,omitempty"`  // Next is from that search, and the origin has not responded since
 
@@ -93,6 +99,7 @@ type positions struct {
 	needed, saving, saved uint64
 	exposed               uint64 // needed, as of the newest copy in a compacted topic
 	recovered             bool
+	rowless               bool // none were loaded, although the log has records; until the feeds are built
 }
 
 func positionID(key string) string {
@@ -158,13 +165,22 @@ func (ps *positions) folds() bool {
 
 func (p *position) folds() bool { return !p.Mirror && p.Retired.IsZero() && !p.Origin.IsZero() }
 
-// retag keeps all earlier copies from moving a position. Tags also differ between streams, so a record that a client has copied from
+// tagBytes is the length of a tag, and of a proof.
+const tagBytes = 12
+
+// retag keeps all earlier copies from moving a position. Secrets also differ between streams, so a record that a client has copied from
 // another stream does not count.
 func (c *Core) retag(p *position) {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %s %d", p.id, p.Tag, c.name, c.wall.UnixNano()))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %s %s %d", c.secret, p.id, p.Secret, c.name, c.wall.UnixNano()))
 	delete(c.positions.byTag, p.Tag)
-	p.Tag = hex.EncodeToString(sum[:6])
+	p.Tag, p.Secret, p.Topic = hex.EncodeToString(sum[:tagBytes/2]), hex.EncodeToString(sum[16:]), c.topic
 	c.positions.byTag[p.Tag] = p
+}
+
+// proof follows the tag in the header of the copy of a sequence. The hash is truncated, so it cannot be extended.
+func (p *position) proof(sequence uint64) string {
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, 64), p.Secret...), sequence))
+	return hex.EncodeToString(sum[:tagBytes/2])
 }
 
 // moveTo moves a position ahead. copied says that it passes a record that is in the log now.
@@ -185,8 +201,11 @@ func (c *Core) foldCopy(r *record.Record) {
 	if len(ps.byTag) == 0 || r.Offset < ps.through {
 		return
 	}
-	if from, ok := nats.ParseStreamSource(header(r, nats.HeaderStreamSource)); ok && from.Tag != "" && ps.byTag[from.Tag] != nil {
-		p := ps.byTag[from.Tag]
+	from, ok := nats.ParseStreamSource(header(r, nats.HeaderStreamSource))
+	if !ok || len(from.Tag) != 2*tagBytes {
+		return
+	}
+	if p := ps.byTag[from.Tag[:tagBytes]]; p != nil && from.Tag[tagBytes:] == p.proof(from.Sequence) {
 		p.inDoubt = false
 		c.moveTo(p, record.Offset(min(from.Sequence, 1<<62)), true)
 	}
@@ -251,6 +270,10 @@ func (c *Core) recoverPositions() {
 		case p.inDoubt:
 			c.notify(p, "messages from sequence %d of the origin on may be copied twice: this stream's newest records were deleted "+
 				"before their position was saved", sequence(p.Next))
+		}
+		if p := ps.byID[id]; p.Tag != "" && p.Topic != c.topic {
+			c.retag(p)
+			ps.demandSave(p)
 		}
 	}
 	ps.recovered = true

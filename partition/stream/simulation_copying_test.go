@@ -30,12 +30,20 @@ type copyingRun struct {
 	reads   int
 
 	divergedAt record.Offset // what the next read is told, if not 0
+
+	termEnds map[string][]record.Offset    // of the origins' earlier terms, from term 1 on
+	amend    func(ReadOrigin, *OriginRead) // changes a response, if not nil
+	charged  int
 }
 
 func newCopyingRun(seed uint64, rules *config.Stream) *copyingRun {
 	s := &copyingRun{world: newWorld(seed, rules), origins: map[string]*world{}, ids: map[string]record.TopicID{"a": {1}, "b": {2}}}
 	s.origins["a"], s.origins["b"] = newWorld(seed+1<<32, &config.Stream{}), newWorld(seed+2<<32, &config.Stream{})
+	s.termEnds = map[string][]record.Offset{}
 	s.entries, s.copying = true, func(l *life, e Effects) {
+		for _, c := range e.Charges {
+			s.charged += c.Bytes
+		}
 		for _, r := range e.ReadOrigins {
 			s.readOrigin(l, r)
 		}
@@ -68,6 +76,12 @@ func (s *copyingRun) readOrigin(l *life, r ReadOrigin) {
 		s.give(l, in)
 		return
 	}
+	ends := s.termEnds[r.Source.Name]
+	if seen := r.Tail.Seen; seen.Term > 0 && int(seen.Term) <= len(ends) && ends[seen.Term-1] < seen.End {
+		in.Tailed = Tailed{Diverged: true, End: ends[seen.Term-1]}
+		s.give(l, in)
+		return
+	}
 	origin.send(origin.life, r.Tail, func(answer any) {
 		in.Tailed, _ = answer.(Tailed)
 		if in.Err, _ = answer.(error); in.Err == nil {
@@ -76,8 +90,20 @@ func (s *copyingRun) readOrigin(l *life, r ReadOrigin) {
 		for _, o := range in.Tailed.Offsets {
 			in.Tailed.Records = append(in.Tailed.Records, origin.log[o].Record)
 		}
+		if in.Tailed.Seen = (Reached{record.Epoch(len(ends) + 1), in.Tailed.Next}); s.amend != nil {
+			s.amend(r, &in)
+		}
 		s.give(l, in)
 	})
+}
+
+// endTerm gives an origin a new leader, whose log lacks its last records.
+func (s *copyingRun) endTerm(name string, lost int) {
+	origin := s.origins[name]
+	origin.log = origin.log[:len(origin.log)-lost]
+	origin.committed = min(origin.committed, record.Offset(len(origin.log)))
+	s.termEnds[name] = append(s.termEnds[name], record.Offset(len(origin.log)))
+	origin.restart()
 }
 
 // keep may tell of a time-out, and arrive after later ones.
@@ -144,14 +170,14 @@ func simulateCopying(seed uint64, d defect) map[string]string {
 	s.lossy, s.defect = !s.settings.Compacted || seed%2 == 0, d
 	mayDoubt := s.lossy && s.settings.Compacted // an append without a response shields nothing
 	for n := range 200 {
-		key, origin := strconv.Itoa(s.rand.IntN(2)), s.origins[string(rune('a'+s.rand.IntN(2)))]
+		key, name := strconv.Itoa(s.rand.IntN(2)), string(rune('a'+s.rand.IntN(2)))
 		switch choice := s.rand.IntN(24); {
 		case choice == 0:
 			s.restart()
 		case choice == 1:
 			s.depose()
 		case choice == 2:
-			origin.restart()
+			s.endTerm(name, 0)
 		case choice == 3:
 			s.pass(300 * time.Millisecond)
 		case choice < 6 && !rules.AllowCounter && !s.settings.Compacted:
@@ -159,7 +185,7 @@ func simulateCopying(seed uint64, d defect) map[string]string {
 		case choice < 9 && !rules.IsMirror():
 			s.send(s.life, Publish{Records: []Proposal{proposal(key, "", nats.HeaderIncrement, "0")}}, func(any) {})
 		default:
-			origin.produceRecord(proposal(key, fmt.Sprintf(`{"val":"%d"}`, n)).Record, false)
+			s.origins[name].produceRecord(proposal(key, fmt.Sprintf(`{"val":"%d"}`, n)).Record, false)
 		}
 		if s.pass(2 * s.delay()); s.settings.Compacted {
 			s.compact()

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats/mapping"
 	"github.com/millstream-io/millstream/proto/record"
@@ -36,6 +37,7 @@ type ReadOrigin struct {
 	Source config.StreamSource
 	Origin record.TopicID
 	Tail   Tail
+	Waited bool // the owner's last OriginRead.Throttled has passed
 }
 
 // OriginRead is the response to a ReadOrigin. If Origin differs from the request's, nothing was read.
@@ -44,6 +46,18 @@ type OriginRead struct {
 	Origin record.TopicID
 	Tailed Tailed
 	Err    error
+
+	Charged   int           // the bytes of the records, which count towards the owner's quotas
+	Throttled time.Duration // not 0: the owner is over a quota, so there are no records
+
+	InertRollups bool  // the origin ignores nats.HeaderRollup, so any of its writers may have set it
+	NoRollups    error // why the owner may not delete this stream's records
+}
+
+// Charge corrects OriginRead.Charged to what a round has cost. Bytes is negative if fewer records were copied than read.
+type Charge struct {
+	Owner config.Owner
+	Bytes int
 }
 
 func (OriginRead) input() {}
@@ -65,6 +79,7 @@ type sourcing struct {
 	token  uint64
 	round  *copyRound
 	search search
+	held   map[string]time.Time // until when the owners wait for their quotas, by name
 }
 
 // feed is a source at work.
@@ -84,6 +99,7 @@ type feed struct {
 	shrunkSince time.Time
 	trouble     error // of its last read
 	refusal     error // of its next record, by this stream
+	slowed      bool  // by a quota, for long, since it last caught up
 	logged      string
 }
 
@@ -92,6 +108,11 @@ type copyRound struct {
 	feed     *feed
 	position *position
 	Tailed
+	inertRollups bool   // see OriginRead
+	noRollups    error  // likewise
+	charge       Charge // what was charged for the records
+	written      int    // the bytes of the copies so far
+
 	read      bool
 	appending record.Offset // for a mirror: the end of the append in flight, or 0
 	count     int           // the records in it
@@ -117,6 +138,7 @@ func (c *Core) copySources() {
 		case c.positions.saved < f.savedAt || !c.due(f.again.at):
 		case f.pending == 0 || f.trouble != nil:
 			c.ask(f, 0)
+		case !c.due(s.held[f.source.Owner.Name]):
 		case next == nil || f.served < next.served:
 			next = f
 		}
@@ -136,7 +158,7 @@ func (c *Core) copySources() {
 func (c *Core) buildFeeds() {
 	s, ps := &c.sourcing, &c.positions
 	old := s.feeds
-	s.feeds, s.of, s.built = nil, c.settings.Stream, true
+	s.feeds, s.of, s.built, s.held = nil, c.settings.Stream, true, map[string]time.Time{}
 	for _, source := range c.rules().Origins() {
 		if c.settings.Mirrored { // the other cluster copies
 			break
@@ -144,9 +166,10 @@ func (c *Core) buildFeeds() {
 		mirror := c.rules().IsMirror()
 		id := positionID(fmt.Sprintf("%t %s", mirror, source.Key()))
 		if ps.byID[id] == nil {
-			ps.byID[id] = &position{id: id, Mirror: mirror}
+			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror}
+			ps.touch(ps.byID[id])
 		}
-		f := &feed{position: ps.byID[id]}
+		f := &feed{position: ps.byID[id], savedAt: ps.needed}
 		if i := slices.IndexFunc(old, func(o *feed) bool { return o.position == f.position }); i >= 0 {
 			f = old[i]
 		} else if !f.Retired.IsZero() {
@@ -160,6 +183,7 @@ func (c *Core) buildFeeds() {
 		}
 		s.feeds = append(s.feeds, f)
 	}
+	ps.rowless = false
 	if r := s.round; r != nil && !slices.Contains(s.feeds, r.feed) {
 		if r.read && (!r.position.Mirror || r.appending > 0) {
 			s.built = false // its position is retired when the round has ended
@@ -181,6 +205,9 @@ func (c *Core) done(f *feed) record.Offset {
 func (c *Core) ask(f *feed, limit int) {
 	source, done := &f.source, c.done(f)
 	t := Tail{Done: done, From: done, Filters: source.Filters(), Limit: limit, Queue: source.Queue, Seen: f.Seen}
+	if t.Seen != (Reached{}) { // copies that were read from the log again are newer than the row, and of the same term
+		t.Seen.End = max(t.Seen.End, done)
+	}
 	if source.StartSequence > 0 {
 		t.From = max(done, record.Offset(source.StartSequence-1))
 	} else if source.StartTime != nil && !f.Started && (!f.Mirror || c.index.End() == 0) {
@@ -191,7 +218,11 @@ func (c *Core) ask(f *feed, limit int) {
 	}
 	c.sourcing.token++
 	f.asked = c.sourcing.token
-	c.out.ReadOrigins = append(c.out.ReadOrigins, ReadOrigin{Token: f.asked, Source: *source, Origin: f.Origin, Tail: t})
+	_, waited := c.sourcing.held[source.Owner.Name]
+	if limit > 0 {
+		delete(c.sourcing.held, source.Owner.Name)
+	}
+	c.out.ReadOrigins = append(c.out.ReadOrigins, ReadOrigin{Token: f.asked, Source: *source, Origin: f.Origin, Tail: t, Waited: waited})
 }
 
 func (c *Core) onOriginRead(in OriginRead) {
@@ -202,9 +233,12 @@ func (c *Core) onOriginRead(in OriginRead) {
 	}
 	f, r := s.feeds[i], s.round
 	if f.asked = 0; r != nil && r.feed == f {
-		s.round = nil
+		s.round, r.inertRollups, r.noRollups, r.charge = nil, in.InertRollups, in.NoRollups, Charge{f.source.Owner, in.Charged}
 	} else {
 		r = nil
+	}
+	if in.Throttled > 0 { // the feed keeps its turn
+		s.held[f.source.Owner.Name], f.served, f.slowed = c.now.Add(in.Throttled), 0, f.slowed || in.Throttled >= tailWait
 	}
 	err := in.Err
 	switch {
@@ -250,7 +284,7 @@ func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
 			"the new one is copied from its start", f.source.Name, f.Next)
 	}
 	isNew := !f.Origin.IsZero() || fault.CodeOf(f.trouble) == fault.UnknownTopicOrPartition // so all its records are expected
-	f.Unsearched = f.Origin.IsZero() && !f.Mirror && f.source.Queue == "" && c.index.Records() > 0
+	f.Unsearched = f.Origin.IsZero() && !f.Mirror && c.index.End() > neverWrittenBefore(c.rules())
 	f.Origin, f.Next, f.Seen, f.Heard, f.Started, f.Inherited = origin, 0, Reached{}, isNew && f.source.StartTime == nil, false, false
 	c.retag(f.position)
 	f.savedAt, f.pending, f.refusal, f.heard, f.again = c.positions.demandSave(f.position), 0, nil, time.Time{}, retry{}
@@ -294,14 +328,21 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
 		f.Missed, f.MissedAt = f.Missed+a.Missed, c.wall.UTC()
 		c.positions.touch(f.position)
 	}
+	if a.Seen.Term != f.Seen.Term { // nothing is copied from a term that the next incarnation would not know
+		f.savedAt = c.positions.demandSave(f.position)
+		a.Unread()
+	}
 	if !f.Heard || f.Inherited || f.Seen != a.Seen {
 		f.Heard, f.Inherited, f.Seen = true, false, a.Seen
 		c.positions.touch(f.position)
 	}
 	f.heard, f.shrunkSince, f.pending, f.queueMissed = c.now, time.Time{}, a.Pending+int64(len(a.Records)), a.QueueMissed
 	if r == nil || len(a.Records) == 0 {
+		if r != nil {
+			c.settleCharge(r, 0)
+		}
 		if c.moveTo(f.position, a.Next, false); f.pending == 0 {
-			f.refusal, f.again, f.logged = nil, retry{}, ""
+			f.refusal, f.again, f.logged, f.slowed = nil, retry{}, "", false
 		}
 		return
 	}
@@ -319,6 +360,7 @@ func (c *Core) endRound(r *copyRound, copied int, err error) {
 		next = r.Records[copied].Offset
 	}
 	c.moveTo(r.position, next, copied > 0)
+	c.settleCharge(r, copied)
 	c.sourcing.round, f.pending = nil, r.Pending+int64(len(r.Records)-copied)
 	if copied > 0 {
 		f.again, f.logged = retry{}, ""
@@ -329,6 +371,13 @@ func (c *Core) endRound(r *copyRound, copied int, err error) {
 		c.failFeed(f, f.refusal)
 	}
 	c.wakeAt(c.now) // this Step may be past copySources
+}
+
+// settleCharge makes a round cost what it has written, or the records that it has passed if those are larger.
+func (c *Core) settleCharge(r *copyRound, copied int) {
+	if more := max(r.written, SizeOf(r.Records[:copied])) - r.charge.Bytes; more != 0 {
+		c.out.Charges = append(c.out.Charges, Charge{r.charge.Owner, more})
+	}
 }
 
 func (c *Core) describeSources() (all []SourceStatus) {
@@ -346,6 +395,10 @@ func (c *Core) problemOf(f *feed) string {
 	var problems []string
 	if err := cmp.Or(f.trouble, f.refusal); err != nil {
 		problems = append(problems, err.Error())
+	}
+	if f.slowed {
+		problems = append(problems, fmt.Sprintf("the copying of stream %s waits for the quota of user %q; raise it with `millstream quota set`",
+			f.source.Name, cmp.Or(f.source.Owner.Name, access.Anonymous)))
 	}
 	if c.isRecent(f.NoticeAt) || f.Stopped {
 		problems = append(problems, f.NoticeAt.Format(time.RFC3339)+": "+f.Notice)

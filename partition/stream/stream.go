@@ -14,6 +14,7 @@ type Config struct {
 	Name     string // for errors: "orders/0"
 	Topic    record.TopicID
 	Settings Settings
+	Secret   string                                    // random, and known to no client; see position.proof
 	Cache    func(wipe bool) (index.Cache, error)      // as index.Options.Open; a Step calls it
 	Zone     func(name string) (*time.Location, error) // as time.LoadLocation; a Step calls it. Nil: there are no zones.
 }
@@ -22,6 +23,7 @@ type Config struct {
 type Core struct {
 	name     string
 	topic    record.TopicID
+	secret   string
 	cache    func(wipe bool) (index.Cache, error)
 	loadZone func(name string) (*time.Location, error)
 	settings Settings
@@ -81,7 +83,7 @@ type Core struct {
 // New returns a core. Its first Step requests the rows.
 func New(cfg Config) *Core {
 	c := &Core{
-		name: cfg.Name, topic: cfg.Topic, cache: cfg.Cache, loadZone: cfg.Zone, settings: cfg.Settings,
+		name: cfg.Name, topic: cfg.Topic, secret: cfg.Secret, cache: cfg.Cache, loadZone: cfg.Zone, settings: cfg.Settings,
 		queues: map[string]*slot{}, takers: map[ReqID]*taker{}, deadLetterWrites: map[uint64]deadLetterWrite{},
 		pub: publisher{ids: map[string]idPlace{}}, positions: positions{byID: map[string]*position{}, byTag: map[string]*position{}},
 	}

@@ -59,6 +59,21 @@ type Tailed struct {
 	Diverged bool    // the log has lost what Tail.Seen had from End on, and may have other records there; no other field is set
 }
 
+// Unread turns a response into that to a Tail without records.
+func (a *Tailed) Unread() {
+	if len(a.Records) > 0 {
+		a.Next, a.Pending, a.Records = a.Records[0].Offset, a.Pending+int64(len(a.Records)), nil
+	}
+}
+
+// SizeOf returns the bytes that records take in a batch, without compression.
+func SizeOf(records []record.Record) (bytes int) {
+	for i := range records {
+		bytes += record.RecordSize(&records[i])
+	}
+	return bytes
+}
+
 // tail is a Tail that waits.
 type tail struct {
 	Tail

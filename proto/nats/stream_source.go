@@ -18,7 +18,7 @@ type StreamSource struct {
 	Sequence              uint64
 	Filters, Destinations string // of the source, with a form feed between several
 	Subject               string // in the origin
-	Tag                   string // changes when the origin is deleted and created again
+	Tag                   string // tells the stream that it has made the copy itself, and of which origin
 }
 
 // Append appends the header's value.

@@ -36,7 +36,7 @@ func TestStoredSourcePosition(t *testing.T) {
 	copied := record.Batch(b.Frame())
 	copied.SetBaseOffset(7)
 	now, view := time.Unix(1e9, 0), stream.View{Leads: true, LogStart: 7, LastStable: 8, HighWatermark: 8, End: 8, Term: 3, TermStart: 8}
-	core := stream.New(stream.Config{Settings: stream.Settings{Stream: topic.Stream}})
+	core := stream.New(stream.Config{Topic: record.TopicID{0: 3, 15: 4}, Settings: stream.Settings{Stream: topic.Stream}})
 	core.Step(now, stream.Tick{})
 	core.Step(now, stream.Loaded{Rows: sample.Rows, View: view})
 	e := core.Step(now, stream.Fetched{Batches: [][]byte{copied}, View: view}, stream.Request{Req: 1, Body: stream.Describe{}, View: view})

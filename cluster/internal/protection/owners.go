@@ -2,10 +2,12 @@ package protection
 
 import (
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/internal/own"
 	"github.com/millstream-io/millstream/cluster/security"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -38,6 +40,14 @@ func (p *Protection) Allows(o definition.Owner, op access.Operation, r access.Re
 			WithHint("a new user of that name is somebody else: define it again")
 	}
 	return security.NewGuard(nil, security.Options{Table: p.config.Table}).Authorize(caller.Who{Principal: owner}, op, r)
+}
+
+// Charge counts the bytes that a stream copies towards the quotas of an owner; see quota.Meter.Copied.
+func (p *Protection) Charge(o config.Owner, bytes int) time.Duration {
+	if p.authenticator == nil || o.Name == "" { // without authentication, a client may name any owner
+		o.Name = access.Anonymous
+	}
+	return p.quotas.Copied(o.Name, bytes)
 }
 
 // Authenticates reports whether ACLs apply on this node.

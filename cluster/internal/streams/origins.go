@@ -14,12 +14,17 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 // maxOriginReads bounds the reads of records that the streams of a node have in flight, at up to stream.TailBytes each.
 const maxOriginReads = 64
+
+// maxDebt is how far an owner may be over a quota when a round begins. It also bounds a wait, so that a raised quota takes effect.
+const maxDebt = 10 * time.Second
 
 // originReader reads the origins of one incarnation of a stream.
 type originReader struct {
@@ -54,6 +59,13 @@ func (o *originReader) read(r stream.ReadOrigin, deadline time.Time, done func(s
 		done(stream.OriginRead{Origin: origin.ID})
 		return
 	}
+	var throttled time.Duration
+	if r.Tail.Limit > 0 {
+		// After a wait, the debt is that of the owner's other clients, which must not keep the copying out for good.
+		if debt := c.Owners.Charge(r.Source.Owner, 0); debt >= maxDebt || debt > 0 && !r.Waited {
+			throttled, r.Tail.Limit = debt, 0 // the lag stays current
+		}
+	}
 	reads := int64(min(r.Tail.Limit, 1))
 	if o.h.originReads.Add(reads) > maxOriginReads && reads > 0 {
 		o.h.originReads.Add(-reads)
@@ -63,8 +75,32 @@ func (o *originReader) read(r stream.ReadOrigin, deadline time.Time, done func(s
 	at := broker.At{Who: caller.Local("stream-source"), Topic: origin.Name, TopicID: origin.ID, Partition: number, Deadline: deadline}
 	c.Cluster.Tail(at, r.Tail, func(a stream.Tailed, err error) {
 		o.h.originReads.Add(-reads)
-		done(stream.OriginRead{Origin: origin.ID, Tailed: a, Err: cmp.Or(o.authorize(&r.Source, origin.Name), err)})
+		in := stream.OriginRead{Origin: origin.ID, Tailed: a, Err: cmp.Or(o.authorize(&r.Source, origin.Name), err), Throttled: throttled}
+		if in.Err == nil && len(a.Records) > 0 {
+			o.admit(&r.Source, origin, &in)
+		}
+		in.Throttled = min(in.Throttled, maxDebt)
+		done(in)
 	})
+}
+
+// admit charges the records of a response to the source's owner, and says what their rollups may do.
+func (o *originReader) admit(source *config.StreamSource, origin *placement.Topic, in *stream.OriginRead) {
+	owners := o.h.c.Owners
+	if debt := owners.Charge(source.Owner, 0); debt >= maxDebt { // the owner's other streams were faster
+		in.Throttled = debt
+		in.Tailed.Unread()
+		return
+	}
+	in.Charged = stream.SizeOf(in.Tailed.Records)
+	owners.Charge(source.Owner, in.Charged)
+	in.InertRollups = origin.Config.Stream == nil || !origin.Config.Stream.AllowRollup
+	topic := access.Resource{Kind: access.Topic, Name: o.target.Topic().Name}
+	if in.NoRollups = owners.Allows(definition.Owner(source.Owner), access.Delete, topic); isDenial(in.NoRollups) {
+		in.NoRollups = fault.New(fault.CodeOf(in.NoRollups), "permissions violation: it is a rollup, and user %q, who has added the source, "+
+			"may not delete here", source.Owner.Name).
+			WithHint("grant Delete on topic %s, remove the source and add it as a user who has that, or delete the origin's message", topic.Name)
+	}
 }
 
 // find returns the origin of a source. Whether it exists is revealed only if the owner may read it.

@@ -46,6 +46,7 @@ func (h *Host) ports(id actors.Identity) streamactor.Ports {
 			rows.load(deadline, done)
 		},
 		Save: rows.save, Keep: log.keep, ReadOrigin: (&originReader{h: h, target: p}).read,
+		Charge: func(c stream.Charge) { h.c.Owners.Charge(c.Owner, c.Bytes) },
 		CopyWarning: func(why string) {
 			h.c.Logger.Warn("stream's mirror or source needs attention", "topic", p.Topic().Name, "err", why)
 		},
@@ -90,6 +91,7 @@ func (h *Host) settingsOf(t *placement.Topic, p record.Partition) stream.Setting
 		Name:   streamName(t.Name),
 		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
 		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs, Mirrored: t.Mirrored(), FirstCopied: t.FirstCopied(p),
+		Imported:  t.Mirror != nil,
 		Compacted: c.Compact,
 	}
 	s.Limits.Markers = s.Limits.Markers && !s.Mirrored // those of the other cluster are copied

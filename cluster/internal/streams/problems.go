@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	streamactor "github.com/millstream-io/millstream/actors/stream"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -21,6 +22,8 @@ import (
 type Owners interface {
 	Authenticates() bool
 	Allows(definition.Owner, access.Operation, access.Resource) error
+	// Charge counts copied bytes towards an owner's quotas, and returns how long the owner is over them; see quota.Meter.Copied.
+	Charge(owner config.Owner, bytes int) time.Duration
 }
 
 // Problem is something that a stream is set to do, and does not. Its keys are wire format.

@@ -19,6 +19,8 @@ const (
 	maxAccounts   = 50_000 // beyond it the new client ids of a user share an account
 	clientIDBytes = 256    // the significant prefix of a client id
 	sweepInterval = time.Second
+
+	copyingClient = "stream-source" // the client id of Copied
 )
 
 // Options are the settings of a Meter. All are needed.
@@ -68,6 +70,9 @@ func (m *Meter) Charge(who caller.Who, use listener.Use) time.Duration {
 		user = who.Principal.Name
 	}
 	due := func(limit string, amount float64) time.Duration {
+		if amount <= 0 {
+			return 0
+		}
 		pause := m.charge(t, share{limit: limit, user: user, clientID: who.ClientID}, amount)
 		if pause <= 0 || use.Deferred {
 			return 0
@@ -81,10 +86,23 @@ func (m *Meter) Charge(who caller.Who, use listener.Use) time.Duration {
 	)
 }
 
-func (m *Meter) charge(t *permit.Table, s share, amount float64) time.Duration {
-	if amount <= 0 {
+// Copied counts bytes that the node has read and written for a user, and returns the throttle time. 0 only asks for that, and a negative
+// number takes back a part of an earlier call.
+func (m *Meter) Copied(user string, bytes int) (pause time.Duration) {
+	t := m.o.Table()
+	if !t.HasQuotas() {
 		return 0
 	}
+	for _, limit := range []string{access.ProduceBytes, access.FetchBytes} {
+		owed := m.charge(t, share{limit: limit, user: user, clientID: copyingClient}, float64(bytes))
+		if pause = max(pause, owed); owed > 0 && bytes > 0 {
+			m.o.Throttled(limit, owed)
+		}
+	}
+	return pause
+}
+
+func (m *Meter) charge(t *permit.Table, s share, amount float64) time.Duration {
 	rate, of, ok := t.Limit(s.user, s.clientID, s.limit)
 	if !ok {
 		return 0
@@ -132,6 +150,9 @@ func (a *account) draw(amount, rate float64, now time.Time) time.Duration {
 		return listener.MaxThrottleTime
 	}
 	a.rate = rate
+	if amount < 0 && a.filled(now) < -rate*maxDebt.Seconds()/2 { // maxDebt may have forgiven it already
+		amount = 0
+	}
 	a.balance = max(a.filled(now)-amount, -rate*maxDebt.Seconds())
 	if now.After(a.at) || a.at.Sub(now) > burst { // callers read the clock before the lock, and a clock may be set back
 		a.at = now

@@ -118,3 +118,22 @@ func TestAccountsAreBounded(t *testing.T) {
 		t.Errorf("%d accounts after a rest", len(b.accounts))
 	}
 }
+
+// Goal: copies share the account of their user's clients, and a refund returns no more than was charged. Method: each limit, with a small
+// charge and one beyond the largest debt.
+func TestCopiesAreCharged(t *testing.T) {
+	for _, limit := range []string{access.ProduceBytes, access.FetchBytes} {
+		b := newBench(everyUser, limit, 100)
+		b.Charge(who("ann", "a"), listener.Use{Produced: 200, Fetched: 200})
+		for _, step := range []struct {
+			bytes int
+			want  time.Duration
+		}{
+			{0, time.Second}, {300, 4 * time.Second}, {-200, 2 * time.Second}, {1e6, listener.MaxThrottleTime}, {-9e5, listener.MaxThrottleTime},
+		} {
+			if got := b.Copied("ann", step.bytes); got != step.want {
+				t.Errorf("%s after %d bytes: %s, want %s", limit, step.bytes, got, step.want)
+			}
+		}
+	}
+}
