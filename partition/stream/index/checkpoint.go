@@ -164,11 +164,19 @@ func (c *checkpoint) touch(o record.Offset) {
 	}
 }
 
-// passed notes offsets without records. They count as removed, since another replica's log may not be compacted as far.
+// maxGapRows bounds the rows that gaps add to a checkpoint, which then spans 8 billion offsets. A copied log may skip any number.
+const maxGapRows = 1 << 18
+
+// passed notes offsets without records. They count as removed, since another replica's log may not be compacted as far. Of a gap that
+// exceeds maxGapRows, only the ends are noted.
 func (c *checkpoint) passed(from, to record.Offset) {
+	if whole := int64(to/chunkOffsets-from/chunkOffsets) - 1; whole > 0 && whole > int64(maxGapRows-len(c.stored)-len(c.dirty)) {
+		c.passed(from, from-from%chunkOffsets+chunkOffsets)
+		from = to - to%chunkOffsets
+	}
 	for from < to {
 		base := from - from%chunkOffsets
-		end := min(to, base+chunkOffsets)
+		end := base + min(to-base, chunkOffsets)
 		k := c.chunk(int64(base / chunkOffsets))
 		if k == nil || end > c.through || k.next(int(from-base), false) < int(end-base) {
 			c.touch(from)

@@ -47,10 +47,13 @@ func (x *Index) Evicted(from, to record.Offset) int64 {
 	e := &x.evictions
 	from, to = max(from, e.floor), min(to, e.end, x.first)
 	count := int64(max(to-from, 0))
-	for o, covered := from, min(to, x.saved.through); o < covered; {
-		base := o - o%chunkOffsets
-		end := min(base+chunkOffsets, covered)
-		if value, ok := e.chunks[int64(base/chunkOffsets)]; ok {
+	covered := min(to, x.saved.through)
+	if from >= covered {
+		return count
+	}
+	for n, value := range e.chunks { // and not the offsets, of which a gap may have any number
+		base := record.Offset(n * chunkOffsets)
+		if o, end := max(base, from), min(base+chunkOffsets, covered); o < end {
 			removed, _ := decodeChunk(value) // restore has checked it
 			for ; o < end; o++ {
 				if removed.has(int(o - base)) {
@@ -58,7 +61,6 @@ func (x *Index) Evicted(from, to record.Offset) int64 {
 				}
 			}
 		}
-		o = end
 	}
 	return count
 }

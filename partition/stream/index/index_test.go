@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 func distinct(o record.Offset) string { return "k." + strconv.Itoa(int(o)) }
@@ -147,5 +148,28 @@ func BenchmarkAdd(b *testing.B) {
 				add()
 			}
 		})
+	}
+}
+
+// Goal: gaps of any length take bounded memory and time, also in a rebuild. Method: many long gaps, and one of 2^60 offsets.
+func TestLongGaps(t *testing.T) {
+	t.Parallel()
+	const records, last = 100, 1 << 60
+	build := func(rows ...state.StateRow) *Index {
+		x := begin(t, Options{End: last + 1}, rows...)
+		for i := range record.Offset(records) {
+			x.Add(noon, &record.Record{Offset: i << 34, Key: []byte("k")})
+		}
+		x.Add(noon, &record.Record{Offset: last, Key: []byte("k")})
+		return x
+	}
+	x := build()
+	x.Remove(1 << 34)
+	rows := x.Changes()
+	if x = build(rows...); len(rows) > 3*records || x.Records() != records || x.Has(1<<34) || !x.Has(last) {
+		t.Errorf("%d rows, %d records", len(rows), x.Records())
+	}
+	if x.Trim(last); x.Evicted(0, last) < records-1 {
+		t.Errorf("%d are evicted", x.Evicted(0, last))
 	}
 }
