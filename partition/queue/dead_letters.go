@@ -145,3 +145,24 @@ func (q *Queue) keep(now time.Time, n *note) {
 func (w *deadLetterWrites) backsOff(now time.Time) bool {
 	return now.Before(w.retryAt) && w.retryAt.Sub(now) <= w.delay
 }
+
+// Exhausted returns the first records that are kept after their last delivery; see SetRetaining.
+func (q *Queue) Exhausted(limit int) (offsets []record.Offset) {
+	for _, n := range q.kept.appendFirst(nil, limit) {
+		offsets = append(offsets, n.offset)
+	}
+	return offsets
+}
+
+// KeepExhausted makes the copy of a queue need a record before its cursor, which has run out of deliveries in the original. It reports
+// whether the queue needs the record now.
+func (q *Queue) KeepExhausted(offset record.Offset) bool {
+	if offset < q.cursor && q.retaining && q.kept.count < MostKept && q.find(offset) == nil {
+		n := q.newNote(offset)
+		n.count = 1
+		q.givenUp++
+		q.enter(&q.kept, n)
+		q.schedule(n, kept, 0)
+	}
+	return q.Needs(offset)
+}

@@ -23,6 +23,30 @@ type Align struct {
 	Span
 	Kept []Span // what the original has there, ascending
 	Due  []Due  `json:",omitempty"` // its schedules that have fired or ended
+
+	// KeepFrom looks at some records from there on that interest retention would remove at the promotion. As the original still has
+	// them, they have run out of deliveries there, and each queue that limits those keeps them. The response counts the others.
+	KeepFrom *record.Offset `json:",omitempty"`
+}
+
+// Unneeded is the records that interest retention will remove at the promotion.
+type Unneeded struct {
+	Records int64
+	First   record.Offset
+	Next    record.Offset // the next Align.KeepFrom; 0 at the end of the stream
+}
+
+// KeepAll sends each Align with KeepFrom that a stream needs, and sums the responses. It blocks as send does.
+func KeepAll(send func(Align) (Removed, error)) (sum Unneeded, _ error) {
+	for {
+		r, err := send(Align{KeepFrom: new(sum.Next)})
+		if sum.Records == 0 {
+			sum.First = r.Unneeded.First
+		}
+		if sum.Records, sum.Next = sum.Records+r.Unneeded.Records, r.Unneeded.Next; err != nil || sum.Next == 0 {
+			return sum, err
+		}
+	}
 }
 
 // MaxLacking bounds Lacking.Offsets.
@@ -38,6 +62,7 @@ type Lacking struct {
 type Progress struct {
 	Next       record.Offset   // everything before it is done,
 	Unfinished []record.Offset `json:",omitempty"` // except for these, which ascend
+	Exhausted  []record.Offset `json:",omitempty"` // and for these, which are kept after their last delivery
 }
 
 func (c *Core) checkMirrored() error {
@@ -71,8 +96,43 @@ func (c *Core) align(req ReqID, a *Align) error {
 		removed.Lacking = &Lacking{Records: lacks, Offsets: c.absent(a.Kept, int(min(lacks, MaxLacking)))}
 	}
 	c.postpone(a.Due)
+	if a.KeepFrom != nil && c.awaitsQueues() && !c.rules().Sealed {
+		removed.Unneeded = c.keepExhausted(*a.KeepFrom)
+	}
 	c.replySaved(req, removed)
 	return nil
+}
+
+func (c *Core) keepExhausted(from record.Offset) (u Unneeded) {
+	var limiting []*slot
+	for range sweepAtOnce {
+		e, ok := c.index.Next(nil, from)
+		if !ok {
+			return u
+		}
+		from, limiting = e.Offset+1, limiting[:0]
+		needed := !c.all.visit(e.Subject, func(s *slot) bool {
+			cfg := s.q.Config()
+			if !cfg.Transient && !s.q.Shared() && cfg.MaxDeliveries > 0 && cfg.DeadLetters == "" {
+				limiting = append(limiting, s)
+			}
+			return cfg.Transient || !s.q.Needs(e.Offset)
+		})
+		if needed {
+			continue
+		}
+		for _, s := range limiting {
+			c.touch(s)
+			needed = s.q.KeepExhausted(e.Offset) || needed
+		}
+		if !needed {
+			if u.Records++; u.Records == 1 {
+				u.First = e.Offset
+			}
+		}
+	}
+	u.Next = from
+	return u
 }
 
 // absent returns the first offsets of some spans at which the stream has no record.
@@ -105,12 +165,7 @@ func (c *Core) copyQueue(req ReqID, p PutQueue) error {
 		c.reply(req, Put{Objection: objection, Why: why})
 		return nil
 	}
-	begin := queue.Begin{From: max(min(p.Copy.Next, c.index.End()), p.Config.StartOffset, 0)}
-	for _, o := range slices.Compact(slices.Sorted(slices.Values(p.Copy.Unfinished))) {
-		if o < begin.From && c.index.Has(o) {
-			begin.Chosen = append(begin.Chosen, o)
-		}
-	}
+	begin := c.beginOfCopy(p)
 	if s != nil && (len(begin.Chosen) > 0 || begin.From < s.q.Floor().Next || s.q.Config().CheckUpdate(p.Config) != nil) {
 		c.drop(s)
 		s = nil
@@ -123,9 +178,26 @@ func (c *Core) copyQueue(req ReqID, p PutQueue) error {
 		s.q.Pause(p.Config.PausedUntil)
 		s.q.Restart(begin.From)
 	}
+	for _, o := range p.Copy.Exhausted {
+		if c.index.Has(o) {
+			s.q.KeepExhausted(o)
+		}
+	}
 	s.used, s.unlisted, s.version = c.now, true, c.versionOf(s)
 	c.replySaved(req, Put{Queue: c.describeQueue(s, 0)})
 	return nil
+}
+
+// beginOfCopy also chooses the exhausted records after the first unfinished one: a queue can keep only what its cursor has passed.
+func (c *Core) beginOfCopy(p PutQueue) queue.Begin {
+	begin := queue.Begin{From: max(min(p.Copy.Next, c.index.End()), p.Config.StartOffset, 0)}
+	isGone := func(o record.Offset) bool { return o >= begin.From || !c.index.Has(o) }
+	if chosen := slices.DeleteFunc(slices.Clone(p.Copy.Unfinished), isGone); len(chosen) > 0 {
+		first := slices.Min(chosen)
+		later := slices.DeleteFunc(slices.Clone(p.Copy.Exhausted), func(o record.Offset) bool { return o < first || isGone(o) })
+		begin.Chosen = slices.Compact(slices.Sorted(slices.Values(slices.Concat(chosen, later))))
+	}
+	return begin
 }
 
 // InUse reports whether a queue of a mirrored stream belongs to this cluster's clients, so that the mirror must leave it alone.

@@ -59,3 +59,26 @@ func TestCopiedQueue(t *testing.T) {
 	w.setMirrored(false)
 	same(t, "records after the promotion", got[Description](t, w, Describe{}).Records, int64(3))
 }
+
+// Goal: the promotion of an interest stream removes no record that has run out of deliveries, and what it does remove is counted before.
+// Method: a queue with such records, listed or not, and a subject of a queue without a limit.
+func TestCopyKeepsExhausted(t *testing.T) {
+	w := mirroredWorld(&config.Stream{Retention: config.RetainInterest}, 10)
+	w.produce("b", false)
+	w.produce("b", false)
+	w.run(time.Second, nil)
+	limited := queue.Config{MaxDeliveries: 2, Filters: []string{w.settings.Prefix + "a"}}
+	got[Put](t, w, PutQueue{Name: "other", Copy: &Progress{Next: 12}})
+	put := got[Put](t, w, PutQueue{
+		Name: "q", Config: limited, Copy: &Progress{Next: 10, Unfinished: []record.Offset{7}, Exhausted: []record.Offset{2, 9}},
+	})
+	same(t, "delivered again", put.Queue.Pending, int64(2))
+	same(t, "listed", got[Queues](t, w, DescribeQueues{Name: "q", Oldest: 9}).Exhausted, []record.Offset{2})
+	unneeded, _ := KeepAll(func(a Align) (Removed, error) { return got[Removed](t, w, Remove{Align: &a}), nil })
+	same(t, "unneeded", unneeded, Unneeded{Records: 3, First: 8})
+	w.restart()
+	w.setMirrored(false)
+	same(t, "after the promotion", got[Description](t, w, Describe{}).Records, int64(9))
+	got[Done](t, w, DeleteQueue{Name: "q"})
+	same(t, "without the queue", got[Description](t, w, Describe{}).Records, int64(0))
+}

@@ -209,6 +209,9 @@ func (c *Core) describeQueues(req ReqID, q DescribeQueues) error {
 			return err
 		}
 		answer.Queues = append(answer.Queues, c.describeQueue(s, q.Oldest))
+		if q.Name != "" {
+			answer.Exhausted = s.q.Exhausted(min(q.Oldest, queue.MostOldest))
+		}
 	}
 	c.reply(req, answer)
 	return nil

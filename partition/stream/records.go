@@ -39,7 +39,9 @@ func (c *Core) describe(req ReqID, q Describe) error {
 			d.Counts = append(d.Counts, SubjectCount(count))
 		}
 	}
-	if q.DueFrom != nil {
+	if q.DueFrom != nil && q.DueByMs > 0 {
+		d.Due = c.listOverdue(*q.DueFrom, q.DueByMs)
+	} else if q.DueFrom != nil {
 		d.Due = c.listDue(*q.DueFrom)
 	}
 	if q.Removed {

@@ -66,6 +66,7 @@ type Describe struct {
 	Removed  bool   // list the removed offsets between First and End
 
 	DueFrom *record.Offset `json:",omitempty"` // list the schedules from there on that have fired or ended
+	DueByMs int64          `json:",omitempty"` // or instead those that are due by this time
 }
 
 // MaxListed is the maximum number of subjects, and of removed offsets, in a Description.
@@ -151,6 +152,8 @@ type CheckRemove struct{ Offset record.Offset }
 type Removed struct {
 	Records int64
 	Lacking *Lacking `json:",omitempty"` // after an Align; nil if nothing is
+
+	Unneeded Unneeded `json:",omitzero"` // after Align.KeepFrom
 }
 
 // PutQueue creates or updates a queue, and responds with Put once that is durable. Creating an existing queue with the same
@@ -229,6 +232,9 @@ type DescribeQueues struct {
 type Queues struct {
 	Queues []queue.Description
 	Total  int
+
+	// Exhausted has the first records that a named queue keeps after their last delivery, as many as DescribeQueues.Oldest.
+	Exhausted []record.Offset `json:",omitempty"`
 }
 
 // Take requests records from a queue, and responds with Taken as soon as there is one, or empty after Wait. Waiting takes are

@@ -2,8 +2,10 @@ package stream
 
 // The copy of a stream has only the records that the stream has not removed. A removed one may have advanced or ended a schedule, which
 // would then fire again. So a backup lists when those schedules are due, and a restore stores that as the rows of schedule_rows.go.
+// A mirror cannot ask its source for those times, so at the promotion it lists the overdue schedules, and works them out.
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -31,6 +33,17 @@ func (c *Core) listDue(from record.Offset) (list []Due) {
 		list = append(list, Due{o, max(changes[o].dueMs, c.saver.due[o])})
 	}
 	return list
+}
+
+// listOverdue returns the first of the pending schedules from an offset on that are due by a time.
+func (c *Core) listOverdue(from record.Offset, byMs int64) (list []Due) {
+	for _, o := range c.scheduling.bySubject {
+		if o.offset >= from && o.dueMs <= byMs && c.index.Has(o.offset) {
+			list = append(list, Due{o.offset, o.dueMs})
+		}
+	}
+	slices.SortFunc(list, func(a, b Due) int { return cmp.Compare(a.Schedule, b.Schedule) })
+	return list[:min(len(list), MaxDue)]
 }
 
 // postpone keeps schedules from firing before their times.

@@ -144,3 +144,11 @@ func (s *Schedule) TargetAfter(transform *mapping.Mapping, subject string, rando
 	}
 	return target, nil
 }
+
+// After returns when a schedule is due that has fired at each of its times from due to through; false for never.
+func (s *Schedule) After(due, through time.Time) (time.Time, bool) {
+	if s.every > 0 {
+		return through.Add(s.every - through.Sub(due)%s.every), true
+	}
+	return s.Next(through, through)
+}
