@@ -26,7 +26,7 @@ const (
 	blockBytes = 256 << 10
 	// maxEntryBytes lets the batches of an entry be one append.
 	maxEntryBytes = mirror.MaxBatchBytes
-	// maxConsumerBytes is more than a request for a consumer has, with MaxUnfinished offsets.
+	// maxConsumerBytes is more than a request for a consumer has, with twice MaxUnfinished offsets.
 	maxConsumerBytes = 2 << 20
 )
 
@@ -63,11 +63,12 @@ type Consumer struct {
 	Config     jsapi.ConsumerConfig `json:"config"`
 	Next       record.Offset        `json:"next"`
 	Unfinished []record.Offset      `json:"unfinished,omitempty"`
+	Exhausted  []record.Offset      `json:"exhausted,omitempty"`
 }
 
 // Progress returns how far the consumer has come.
 func (c *Consumer) Progress() *stream.Progress {
-	return &stream.Progress{Next: c.Next, Unfinished: c.Unfinished}
+	return &stream.Progress{Next: c.Next, Unfinished: c.Unfinished, Exhausted: c.Exhausted}
 }
 
 // Writer writes an archive. After an error it writes nothing more, and each method returns that error.
@@ -163,7 +164,21 @@ type Reader struct {
 	sum      hash.Hash32
 	end      record.Offset
 	complete bool // the records are over
+
+	stretches, messages int64 // so far
 }
+
+const (
+	// stretchOffsets is how many offsets share a summary in a stream's index, however few of them have records.
+	stretchOffsets = 4096
+	// denseMessages in each stretch is what the index of any stream may cost.
+	denseMessages = 1024
+	// maxEnd leaves room for what is written after a restore.
+	maxEnd = 1 << 62
+)
+
+// Scatter returns how many more stretches of 4096 offsets the batches so far lie in than so many records usually do.
+func (r *Reader) Scatter() int64 { return r.stretches - r.messages/denseMessages }
 
 // errorReader remembers its error, since S2 reports the end of its input as damage.
 type errorReader struct {
@@ -250,7 +265,8 @@ func (r *Reader) Next() (Entry, error) {
 		return Entry{Due: due}, nil
 	case kind == kindConsumer:
 		c := new(Consumer)
-		if r.complete = true; len(body) > maxConsumerBytes || json.Unmarshal(body, c) != nil || len(c.Unfinished) > MaxUnfinished {
+		r.complete = true
+		if len(body) > maxConsumerBytes || json.Unmarshal(body, c) != nil || max(len(c.Unfinished), len(c.Exhausted)) > MaxUnfinished {
 			return Entry{}, damaged("a consumer cannot be read")
 		}
 		return Entry{Consumer: c}, nil
@@ -268,7 +284,7 @@ func (r *Reader) Next() (Entry, error) {
 	return Entry{}, io.EOF
 }
 
-// MaxUnfinished bounds Consumer.Unfinished.
+// MaxUnfinished bounds Consumer.Unfinished, and Consumer.Exhausted.
 const MaxUnfinished = 10_000
 
 func (r *Reader) records(frame []byte) (Entry, error) {
@@ -281,9 +297,15 @@ func (r *Reader) records(frame []byte) (Entry, error) {
 		if err != nil {
 			return Entry{}, damaged("after sequence %d: %v", r.end, err)
 		}
-		if b.BaseOffset() < r.end || b.LastOffset() < b.BaseOffset() || b.LastOffset()+1 < 0 {
-			return Entry{}, damaged("its sequences do not ascend after %d", r.end)
+		if b.BaseOffset() < r.end || b.BaseOffset() >= maxEnd {
+			return Entry{}, damaged("its sequences do not ascend after %d, or are too high", r.end)
 		}
+		// Either would make a batch cost more than its bytes say, and a Writer makes neither.
+		if b.Codec() != 0 || b.LastOffsetDelta() != max(b.Count(), 1)-1 {
+			return Entry{}, damaged("the batch after sequence %d is compressed or has gaps", r.end)
+		}
+		r.stretches += int64(b.LastOffset()/stretchOffsets - max(b.BaseOffset()/stretchOffsets-1, (r.end-1)/stretchOffsets))
+		r.messages += int64(b.Count())
 		r.end, rest = b.LastOffset()+1, after
 	}
 	e.To = r.end

@@ -125,3 +125,24 @@ func FuzzReader(f *testing.F) {
 		}
 	})
 }
+
+// Goal: Scatter tells records that lie far apart from dense ones. Method: as many records at several distances.
+func TestScatter(t *testing.T) {
+	const count = 4 * denseMessages
+	for step, want := range map[record.Offset]int64{1: -4, 64: 63 - 4, stretchOffsets: count - 1 - 4, 1 << 40: count - 1 - 4} {
+		var out bytes.Buffer
+		w, records := NewWriter(&out, Header{}), make([]record.Record, count)
+		for i := range records {
+			records[i].Offset = record.Offset(i) * step
+		}
+		_ = w.Records(records, records[count-1].Offset+1)
+		_ = w.Close()
+		r, err := NewReader(&out)
+		for err == nil {
+			_, err = r.Next()
+		}
+		if !errors.Is(err, io.EOF) || r.Scatter() != want {
+			t.Errorf("%d apart: got %d, want %d: %v", step, r.Scatter(), want, err)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -31,6 +32,9 @@ import (
 )
 
 var errSnapshot = &apiError{500, 10064, ""}
+
+// backupWarning begins the keys in the metadata of a backup, and so of the restored stream, that say what the archive lacks.
+const backupWarning = "backup_warning."
 
 // Limits of a backup.
 const (
@@ -60,6 +64,9 @@ type backup struct {
 	r  *request
 	st *streamView
 
+	unlisted    map[string]record.Offset // the consumers that go on at their ack floor
+	shareGroups int
+
 	sent     int64
 	acked    atomic.Int64
 	progress chan struct{}
@@ -67,7 +74,7 @@ type backup struct {
 
 // backUpStream serves STREAM.SNAPSHOT.
 func (s *Service) backUpStream(r *request, name string) (any, error) {
-	b := &backup{r: r, progress: make(chan struct{}, 1)}
+	b := &backup{r: r, unlisted: map[string]record.Offset{}, progress: make(chan struct{}, 1)}
 	var err error
 	switch b.st, err = s.open(r, name, &b.backupRequest); {
 	case err != nil:
@@ -96,6 +103,7 @@ func (s *Service) backUpStream(r *request, name string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	info.Config.Metadata = b.warn(info.Config.Metadata)
 	err = s.startTransfer(r, &b.transfer, func() func() {
 		err := b.run(consumers, record.Offset(info.State.LastSeq))
 		return func() { b.end(err) }
@@ -123,6 +131,9 @@ func (b *backup) readConsumers() (all []streamarchive.Consumer, _ error) {
 	room := maxUnfinished
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		d := found[name]
+		if d.Config.Share.Group != "" {
+			b.shareGroups++
+		}
 		if d.Config.Transient || d.Config.Share.Group != "" {
 			continue
 		}
@@ -136,7 +147,7 @@ func (b *backup) readConsumers() (all []streamarchive.Consumer, _ error) {
 		} else if err != nil {
 			return nil, err
 		}
-		all, room = append(all, c), room-len(c.Unfinished)
+		all, room = append(all, c), room-len(c.Unfinished)-len(c.Exhausted)
 	}
 	return all, nil
 }
@@ -144,18 +155,55 @@ func (b *backup) readConsumers() (all []streamarchive.Consumer, _ error) {
 // readProgress lists what is unacknowledged if that is less than limit, so that nothing else is delivered again.
 func (b *backup) readProgress(d *queue.Description, limit int) (streamarchive.Consumer, error) {
 	c := streamarchive.Consumer{Config: consumerOf(b.st, d).config(), Next: d.Floor.Next}
-	if d.Floor.Next >= d.Delivered.Next || d.Out+d.Delayed >= limit {
+	if d.Floor.Next >= d.Delivered.Next && d.GivenUp == 0 {
 		return c, nil
 	}
+	limit = max(limit, 1) // to see whether there is anything to list
 	one, err := call(b.r, b.st, b.r.s.unguarded.DescribeQueues, stream.DescribeQueues{Name: d.Name, Oldest: limit})
-	if err != nil || len(one.Queues) != 1 || len(one.Queues[0].Oldest) >= limit {
+	if err != nil || len(one.Queues) != 1 {
 		return c, err
 	}
-	c.Next = max(one.Queues[0].Floor.Next, one.Queues[0].Delivered.Next)
-	for _, o := range one.Queues[0].Oldest {
+	d = &one.Queues[0]
+	if c.Next, c.Exhausted = d.Floor.Next, one.Exhausted; max(len(d.Oldest), len(one.Exhausted)) >= limit {
+		b.unlisted[d.Name] = c.Next
+		return c, nil
+	}
+	c.Next = max(d.Floor.Next, d.Delivered.Next)
+	for _, o := range d.Oldest {
 		c.Unfinished = append(c.Unfinished, o.Offset)
 	}
 	return c, nil
+}
+
+// warn returns a stream's metadata with what the archive lacks. The nats command shows no other text of a backup or a restore, and it
+// shortens long values.
+func (b *backup) warn(metadata map[string]string) map[string]string {
+	const named = 5
+	warnings := map[string]string{}
+	for name, from := range b.unlisted {
+		if len(warnings) < named {
+			warnings[backupWarning+"consumer."+name] = fmt.Sprintf("repeats all from sequence %d", sequenceOf(from))
+		}
+	}
+	if more := len(b.unlisted) - named; more > 0 {
+		warnings[backupWarning+"consumers"] = fmt.Sprintf("%d more repeat all from their ack floor", more)
+	}
+	if b.shareGroups > 0 {
+		warnings[backupWarning+"share_groups"] = fmt.Sprintf("%d not saved; use `millstream backup`", b.shareGroups)
+	}
+	if len(warnings) > 0 {
+		b.r.s.log.Warn("backup of a stream is incomplete", "topic", b.st.topic.Name, "reason", fmt.Sprint(warnings))
+	}
+	maps.Copy(warnings, withoutBackupWarnings(metadata))
+	return warnings
+}
+
+// withoutBackupWarnings returns a copy that is not nil.
+func withoutBackupWarnings(metadata map[string]string) map[string]string {
+	rest := map[string]string{}
+	maps.Copy(rest, metadata)
+	maps.DeleteFunc(rest, func(key, _ string) bool { return strings.HasPrefix(key, backupWarning) })
+	return rest
 }
 
 func (b *backup) run(consumers []streamarchive.Consumer, end record.Offset) error {

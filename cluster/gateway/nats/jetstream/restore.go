@@ -23,6 +23,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/internal/streamarchive"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/config"
@@ -49,6 +50,10 @@ const (
 	// The chunks that are acknowledged, and not read yet.
 	waitingChunks = 1024
 	waitingBytes  = 4 << 20
+
+	// scatterBytes is the memory that a stream's index takes for each of streamarchive.Reader.Scatter.
+	scatterBytes = 768
+	maxScatter   = 4 << 20
 )
 
 // Restores is what a service needs to restore streams.
@@ -82,6 +87,7 @@ type restore struct {
 	chunks  chan chunk
 	current chunk // its data is what has not been read
 	ended   bool
+	paid    int // bytes of the chunks, which the connection has charged to the quota, less those of the records so far
 
 	topic mirror.Topic
 	st    *streamView
@@ -215,6 +221,7 @@ func (t *restore) Read(into []byte) (int, error) {
 			return 0, err
 		}
 		t.room.Give(int64(len(t.current.data)))
+		t.paid += len(t.current.data)
 	}
 	if t.ended {
 		return 0, io.EOF
@@ -282,11 +289,13 @@ func (t *restore) load() error {
 		switch {
 		case err != nil:
 		case e.Frame != nil:
-			end, err = e.To, t.copyRecords(e)
+			if end, err = e.To, t.admit(e, archive.Scatter()); err == nil {
+				err = t.copyRecords(e)
+			}
 		case e.Consumer != nil:
 			err = t.copyConsumer(e.Consumer)
 		default:
-			_, err = call(t.r, t.st, t.r.s.unguarded.RemoveRecord, stream.Remove{Offset: -1, Align: &stream.Align{Due: e.Due}})
+			_, err = t.align(stream.Align{Due: e.Due})
 		}
 	}
 	if !errors.Is(err, io.EOF) {
@@ -294,6 +303,9 @@ func (t *restore) load() error {
 	}
 	// The stream must have indexed the archive before the promotion, or it would republish it.
 	d, err := t.awaitIndex()
+	if err == nil {
+		err = t.checkInterest()
+	}
 	if err == nil && d.First > 0 {
 		err = t.Logs.Trim(t.ctx, t.topic.Partition(0), d.First)
 	}
@@ -301,6 +313,36 @@ func (t *restore) load() error {
 		return err
 	}
 	return t.Logs.Promote(t.ctx, t.topic, mirror.Promotion{Cut: []record.Offset{end}})
+}
+
+// admit waits until the produce quota allows the records. The archive is compressed, so they have more bytes than the client has sent.
+func (t *restore) admit(e streamarchive.Entry, scatter int64) error {
+	s := t.r.s
+	if most := fitted(s.responses, scatterBytes, maxScatter); scatter > most {
+		return fmt.Errorf("its messages lie so far apart that their index takes over %d MiB by sequence %d; restore it through a node "+
+			"with more memory", most*scatterBytes>>20, e.To)
+	}
+	owed := max(len(e.Frame)-t.paid, 0)
+	if t.paid += owed - len(e.Frame); owed > 0 && s.metered() {
+		rest := func() time.Duration { return s.quotas.Charge(t.r.who, listener.Use{}) }
+		listener.Throttle(t.ctx.Done(), nil, s.quotas.Charge(t.r.who, listener.Use{Produced: owed}), rest)
+	}
+	return context.Cause(t.ctx)
+}
+
+func (t *restore) align(a stream.Align) (stream.Removed, error) {
+	return call(t.r, t.st, t.r.s.unguarded.RemoveRecord, stream.Remove{Offset: -1, Align: &a})
+}
+
+// checkInterest rejects an archive of which interest retention would remove messages at once.
+func (t *restore) checkInterest() error {
+	unneeded, err := stream.KeepAll(t.align)
+	if err == nil && unneeded.Records > 0 {
+		return fmt.Errorf("the archive has no consumer for %d of its messages, from sequence %d on, so interest retention would remove them; "+
+			`restore it with --config and "retention": "limits", create the consumers, and then change the retention`,
+			unneeded.Records, sequenceOf(unneeded.First))
+	}
+	return err
 }
 
 func (t *restore) awaitIndex() (stream.Description, error) {

@@ -92,7 +92,9 @@ func (w *wanted) describes(st *streamView) bool {
 	topic, settings := st.topic, *st.topic.Config
 	topic.Config, settings.Stream = &settings, w.binding(st.origin())
 	sameAge := w.MaxAge == 0 && st.maxAge() == 0 || w.MaxAge > 0 && wholeMs(w.MaxAge) == settings.RetentionMs
-	return sameAge && (w.Replicas <= 1 || w.Replicas == st.replicas()) && reflect.DeepEqual(newView(topic).settings(), st.settings())
+	want, is := newView(topic).settings(), st.settings()
+	want.Metadata, is.Metadata = withoutBackupWarnings(want.Metadata), withoutBackupWarnings(is.Metadata)
+	return sameAge && (w.Replicas <= 1 || w.Replicas == st.replicas()) && reflect.DeepEqual(want, is)
 }
 
 // updateStream changes a stream. It binds as createStream does, since clients that create or update try this first.
