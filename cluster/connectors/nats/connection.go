@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -24,7 +25,7 @@ func keys(own ...connect.Key) []connect.Key {
 	}, own...)
 	all = append(all,
 		connect.Key{Name: "token", Type: connect.Secret, Doc: "an authentication token"},
-		connect.Key{Name: "credentials", Type: connect.Secret, Doc: "the text of a .creds file to authenticate with"},
+		connect.Key{Name: "credentials", Type: connect.Secret, Doc: "the text of a .creds file, or an nkey's seed, to authenticate with"},
 	)
 	return append(all, messages.AuthKeys()...)
 }
@@ -119,9 +120,25 @@ func options(t connect.Task, s messages.Server, socket net.Conn, failed func(err
 		all = append(all, natsgo.Secure(s.TLS))
 	}
 	if text := t.Config["credentials"]; text != "" {
-		all = append(all, natsgo.UserCredentialBytes([]byte(text)))
+		all = append(all, credentials([]byte(text)))
 	}
 	return all
+}
+
+// credentials also takes a file that has only an nkey's seed, which nats.go would send to the server as if it were a JWT.
+func credentials(file []byte) natsgo.Option {
+	return func(o *natsgo.Options) error {
+		key, err := nkeys.ParseDecoratedUserNKey(file)
+		if err != nil {
+			return fmt.Errorf("credentials is neither a .creds file nor a user's nkey seed: %w", err)
+		}
+		seed, _ := key.Seed() // neither fails for a key that was made from a seed
+		public, _ := key.PublicKey()
+		if jwt, err := nkeys.ParseDecoratedJWT(file); err != nil || strings.Contains(jwt, string(seed)) {
+			return natsgo.Nkey(public, key.Sign)(o)
+		}
+		return natsgo.UserCredentialBytes(file)(o)
+	}
 }
 
 // flush returns when the server has processed everything that was sent, without an error.
