@@ -33,6 +33,8 @@ type Streams interface {
 	Read(ctx context.Context, t Topic, from record.Offset, limit int) ([]record.Record, error)
 	// Align removes what the original no longer has. Error: ErrNotMirrored.
 	Align(ctx context.Context, t Topic, a stream.Align) (stream.Removed, error)
+	// Overdue returns some of the schedules from an offset on that are due by a time, and none after the last.
+	Overdue(ctx context.Context, t Topic, from record.Offset, by time.Time) ([]stream.Due, error)
 
 	// CheckConsumer says why CopyConsumer would reject a consumer of a stream with these settings.
 	CheckConsumer(of jsapi.StreamConfig, c jsapi.ConsumerConfig) error

@@ -55,45 +55,49 @@ func (c *streamCopy) align(ctx context.Context, lacking func([]record.Offset) er
 	}
 	kept, listed := keptSpans(c.original, c.end)
 	c.original.State.Deleted = nil
-	if c.topic.Compacted && c.original.end() > c.end {
+	if c.bucketLags() {
 		return false, nil
 	}
-	start := min(c.original.first(), c.end)
+	start, readTo := min(c.original.first(), c.end), record.Offset(-1)
 	var err error
 	switch {
 	case listed:
 		err = c.keep(ctx, stream.Span{To: c.end}, kept, lacking)
 	case lacking != nil:
-		err = c.keepRead(ctx, lacking)
+		readTo, err = c.keepRead(ctx, 0, lacking, func(int) bool { return true })
 	default:
 		err = c.keep(ctx, stream.Span{To: start}, nil, nil)
 	}
 	if err == nil && start > 0 {
 		err = c.target.Logs.Trim(ctx, c.topic.Partition(0), start)
 	}
-	return listed || lacking != nil, err
+	return listed || readTo == c.end, err
 }
 
-// keepRead finds the kept offsets by reading the messages.
-func (c *streamCopy) keepRead(ctx context.Context, lacking func([]record.Offset) error) error {
+// keepRead finds the kept offsets from one on by reading the messages, and returns how far it has come. It ends early where a bucket
+// lags, or when more returns false for the bytes of a page.
+func (c *streamCopy) keepRead(ctx context.Context, from record.Offset, lacking func([]record.Offset) error, more func(bytes int) bool) (
+	record.Offset, error) {
 	var kept []stream.Span
-	for from, at := record.Offset(0), record.Offset(0); at < c.end; {
+	for at, goOn := from, true; at < c.end && goOn; {
 		p, err := c.read(ctx, at, c.end)
-		if err != nil {
-			return err
+		if err != nil || c.bucketLags() {
+			return from, err
 		}
 		for _, m := range p.messages {
 			kept = append(kept, stream.Span{From: m.offset(), To: m.offset() + 1})
 		}
-		if at = p.to; at == c.end || len(kept) >= spansAtOnce {
+		if at, goOn = p.to, more(p.bytes); at == c.end || !goOn || len(kept) >= spansAtOnce {
 			if err := c.keep(ctx, stream.Span{From: from, To: at}, kept, lacking); err != nil {
-				return err
+				return from, err
 			}
 			from, kept = at, nil
 		}
 	}
-	return nil
+	return from, nil
 }
+
+func (c *streamCopy) bucketLags() bool { return c.topic.Compacted && c.original.end() > c.end }
 
 // keep removes all records of a span but the kept ones. It owns kept.
 func (c *streamCopy) keep(ctx context.Context, whole stream.Span, kept []stream.Span, lacking func([]record.Offset) error) error {

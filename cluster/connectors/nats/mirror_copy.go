@@ -153,6 +153,8 @@ func recordOf(m *message, prefix string, compacted bool) (r record.Record, _ err
 		problem = "malformed headers"
 	case hasStatus(m.Header):
 		problem = "a status in place of the first line of its headers"
+	case !sameHeaders(headers, headers):
+		problem = "a blank or a non-ASCII character in a header's name, or a carriage return in its value"
 	case m.size() > maxMessageBytes:
 		problem = fmt.Sprintf("%d bytes, which is over %d", m.size(), maxMessageBytes)
 	default:
@@ -180,9 +182,15 @@ func hasStatus(header []byte) bool {
 // same compares as NATS clients see it, and the time in milliseconds.
 func same(m *message, r *record.Record, prefix string) bool {
 	headers, ok := nats.ParseHeader(m.Header, nil)
-	sameHeader := func(a, b record.Header) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
 	return ok && m.Time.UnixMilli() == r.TimestampMs && m.Subject == string(nats.AppendSubject(nil, prefix, r.Key)) &&
-		bytes.Equal(m.Payload, r.Value) && slices.EqualFunc(headers, r.Headers, sameHeader)
+		bytes.Equal(m.Payload, r.Value) && sameHeaders(headers, r.Headers)
+}
+
+// sameHeaders reports whether a client gets the headers of the source from stored ones, in which the gateway escapes some bytes. Clients
+// drop the blanks in front of a value, as nats.ParseHeader does.
+func sameHeaders(there, stored []record.Header) bool {
+	here, _ := nats.ParseHeader(nats.AppendHeader(nil, stored), nil)
+	return slices.EqualFunc(there, here, func(a, b record.Header) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
 }
 
 // comparison counts messages.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -28,8 +29,12 @@ const (
 	truncationTime = 5 * time.Second
 	// alignShare is the part of its time that a follower spends on removals, at most.
 	alignShare = 10
+	// readingTime is how long at a time it reads a stream whose removals the source does not list.
+	readingTime = time.Second
 	// maxHistory is the most revisions that a bucket keeps of a key.
 	maxHistory = 64
+	// storedOverhead is the most that max_bytes counts for a message beside its headers and body.
+	storedOverhead = nats.MaxLineBytes + 64
 )
 
 // standing is what a follower publishes. It is immutable.
@@ -55,6 +60,8 @@ type follower struct {
 	refreshAt, alignAt time.Time
 	shortSince         time.Time     // of a source that ends before the copy
 	trimmed            record.Offset // the log start, as far as this attempt has moved it
+	readTo             record.Offset // where the reading for removals goes on; 0 if none has begun
+	completeAt         time.Time     // no message that is not copied is older; zero if that is not known
 	measured           measure
 }
 
@@ -130,7 +137,7 @@ func (f *follower) step(ctx context.Context) (progressed bool, err error) {
 		f.copy, f.now = f.site.newCopy(t), standing{TopicProgress: mirror.TopicProgress{State: mirror.StateCopying}}
 		f.copy.pager.budget, f.consumers = f.pageBudget(), f.copy.consumerCopies(f.store)
 		f.checkpoint, _ = mirror.StoredCheckpoint(f.site.stored, t.Partition(0))
-		f.refreshAt, f.trimmed, f.measured = time.Time{}, 0, measure{}
+		f.refreshAt, f.trimmed, f.readTo, f.completeAt, f.measured = time.Time{}, 0, 0, time.Time{}, measure{}
 	}
 	if f.checkpoint.Stop != (mirror.Stop{}) {
 		return false, stop(f.checkpoint.Stop)
@@ -226,8 +233,13 @@ func (f *follower) follow(ctx context.Context) (progressed bool, err error) {
 		return false, err
 	}
 	before, goal := c.end, c.original.end()
+	if f.completeAt.IsZero() && f.checkpoint.CheckedMs > 0 && f.checkpoint.SourceEnd <= c.end {
+		f.completeAt = time.UnixMilli(f.checkpoint.CheckedMs)
+	}
 	if c.end < goal {
 		err = f.copyPage(ctx)
+	} else {
+		f.completeAt = f.task.Now()
 	}
 	if f.measure(); err != nil {
 		return false, err
@@ -269,23 +281,36 @@ func (f *follower) copyPage(ctx context.Context) (err error) {
 	}
 	if err == nil && len(records) > 0 {
 		f.now.CopiedRecords, f.now.CopiedBytes = f.now.CopiedRecords+int64(len(records)), f.now.CopiedBytes+int64(p.bytes)
-		f.now.LagMs = max(0, f.task.Now().UnixMilli()-records[len(records)-1].TimestampMs)
+		f.completeAt = time.UnixMilli(records[len(records)-1].TimestampMs)
+		f.now.LagMs = max(0, f.task.Now().Sub(f.completeAt).Milliseconds())
 	}
 	return cmp.Or(err, unfit)
 }
 
-// countMissed stores how many offsets the source has trimmed before they were read, up to an offset. That is no loss in a stream that is
-// meant to remove the messages that are acknowledged or replaced.
+// mayHaveLost reports whether messages that are gone from the start of the stream, and were at most so old, may be a loss. Those that are
+// acknowledged or replaced are none, so in a stream that replaces messages a limit must be able to have removed them.
+func (o *original) mayHaveLost(age time.Duration) bool {
+	c, s := &o.config, &o.State
+	if c.Retention != jsapi.LimitsPolicy {
+		return false
+	}
+	replaces := c.AllowRollup || c.MaxMsgsPerSubject > 0 && c.MaxMsgsPerSubject <= maxHistory
+	largest := cmp.Or(max(int64(c.MaxMsgSize), 0), nats.MaxPayloadBytes)
+	full := c.MaxMsgs > 0 && int64(s.Msgs) >= c.MaxMsgs || c.MaxBytes > 0 && int64(s.Bytes)+largest+storedOverhead > c.MaxBytes
+	return !replaces || c.MaxAge > 0 && age >= c.MaxAge || full && c.Discard == jsapi.DiscardOld
+}
+
+// countMissed stores how many offsets the source has trimmed before they were read, up to an offset.
 func (f *follower) countMissed(ctx context.Context, read []record.Record, to record.Offset) error {
-	s, from := &f.copy.original.config, max(f.copy.end, f.checkpoint.SkippedTo)
-	replaces := s.AllowRollup || s.MaxMsgsPerSubject > 0 && s.MaxMsgsPerSubject <= maxHistory
+	from := max(f.copy.end, f.checkpoint.SkippedTo)
 	missed := int64(to - from)
 	for i := range read {
 		if read[i].Offset >= from && read[i].Offset < to {
 			missed--
 		}
 	}
-	if began := f.checkpoint.BeganMs != 0 || f.copy.end > 0; !began || missed <= 0 || s.Retention != jsapi.LimitsPolicy || replaces {
+	began := f.checkpoint.BeganMs != 0 || f.copy.end > 0
+	if !began || missed <= 0 || !f.copy.original.mayHaveLost(f.task.Now().Sub(f.completeAt)) {
 		return nil
 	}
 	f.task.Logger.Warn("messages left the stream before they were copied", "stream", f.name, "records", missed)
@@ -336,6 +361,10 @@ func (f *follower) refresh(ctx context.Context) error {
 		s.warnings = append(s.warnings, fmt.Sprintf("the consumers or deletions of stream %s are not up to date: %v", f.name, err))
 		c.proven = record.TopicID{}
 	}
+	if f.readTo > 0 {
+		s.warnings = append(s.warnings, fmt.Sprintf("stream %s has too many gaps for the source to list, so its deletions are found by reading "+
+			"it, now at sequence %d of %d; the promotion finds all", f.name, f.readTo, c.end))
+	}
 	if dropped := c.original.droppedWarning(); dropped != "" {
 		s.warnings = append(s.warnings, "stream "+f.name+": "+dropped)
 	}
@@ -357,18 +386,39 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	if began.Before(f.alignAt) {
 		return nil
 	}
-	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
-	lag := int64(c.original.end() - c.end)
-	if err != nil || count+lag <= int64(c.original.State.Msgs) && c.original.first() <= f.trimmed {
+	if more, err := f.hasMore(ctx); err != nil || !more && c.original.first() <= f.trimmed {
 		return err
 	}
+	defer func() { f.alignAt = began.Add(alignShare * f.task.Now().Sub(began)) }()
 	first := min(c.original.first(), c.end)
 	complete, err := c.align(ctx, nil)
-	if err == nil && (complete || !c.topic.Compacted) {
-		f.trimmed = first
+	if err != nil || c.bucketLags() {
+		return err
 	}
-	f.alignAt = began.Add(alignShare * f.task.Now().Sub(began))
+	if f.trimmed = first; complete {
+		f.readTo = 0
+		return nil
+	}
+	if more, err := f.hasMore(ctx); err != nil || !more {
+		return err
+	}
+	until := f.task.Now().Add(readingTime)
+	f.readTo, err = c.keepRead(ctx, f.readTo, nil, func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) })
+	if f.readTo == c.end {
+		f.readTo = 0
+	}
 	return err
+}
+
+// hasMore reports whether the copy may have messages that the original has removed. If not, it ends the reading for them.
+func (f *follower) hasMore(ctx context.Context) (bool, error) {
+	c := f.copy
+	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
+	more := count+int64(c.original.end()-c.end) > int64(c.original.State.Msgs)
+	if err == nil && !more {
+		f.readTo = 0
+	}
+	return more, err
 }
 
 // watch looks for messages beyond the cut.

@@ -17,7 +17,11 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/nats/jsapi"
+	"github.com/millstream-io/millstream/proto/nats/schedule"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -62,13 +66,19 @@ func (m *mirrorTask) Promote(ctx context.Context, stored connect.Resume, r mirro
 	} else if err := m.prepare(ctx, candidates, topics, r); err != nil {
 		return done, err
 	}
+	positions, err := m.site.target.Offsets.Stored(ctx) // the tasks may have counted losses while this request waited for them
+	if err != nil && !r.Force {
+		return done, fmt.Errorf("read the mirror's source offsets: %w", err)
+	} else if err != nil {
+		positions = stored.Positions
+	}
 	for _, t := range topics {
 		promoted := mirror.PromotedTopic{Name: t.Name, Already: !t.Mirrored(), LagRecords: -1}
 		if i := slices.IndexFunc(candidates, func(c *candidate) bool { return c.topic.ID == t.ID }); i >= 0 {
 			if err := candidates[i].promote(ctx, r.Force, &promoted); err != nil {
 				return done, err
 			}
-			done.Warnings = slices.Concat(done.Warnings, candidates[i].warnings, mirrorstatus.LossWarnings(stored.Positions, []mirror.Topic{t}))
+			done.Warnings = slices.Concat(done.Warnings, candidates[i].warnings, mirrorstatus.LossWarnings(positions, []mirror.Topic{t}))
 		}
 		if is, _ := m.site.target.Logs.Topic(t.Name); is.Promotion != nil {
 			promoted.Cut, promoted.Forced = []int64{int64(is.Promotion.Cut[0])}, is.Promotion.Forced
@@ -82,6 +92,17 @@ func (c *candidate) promote(ctx context.Context, forced bool, result *mirror.Pro
 	p := mirror.Promotion{Forced: forced}
 	if !forced {
 		p.Cut = []record.Offset{c.end}
+	}
+	unneeded, err := stream.KeepAll(func(a stream.Align) (stream.Removed, error) { return c.target.Streams.Align(ctx, c.topic, a) })
+	switch {
+	case err != nil && !forced:
+		return err
+	case err != nil:
+		c.warnings = append(c.warnings, fmt.Sprintf("if stream %s has interest retention, it may remove messages that have exhausted "+
+			"max_deliver: %v", c.topic.Name, err))
+	case unneeded.Records > 0:
+		c.warnings = append(c.warnings, fmt.Sprintf("stream %s has no consumer here for %d of its messages, from sequence %d on, so interest "+
+			"retention removes them here; the source is unchanged", c.topic.Name, unneeded.Records, unneeded.First+1))
 	}
 	// The request waits for the stream to have indexed the copy, which it would otherwise take for new messages, and republish.
 	if _, _, err := c.target.Streams.Count(ctx, c.topic); err != nil && !forced {
@@ -183,6 +204,9 @@ func (c *candidate) finish(ctx context.Context) error {
 		ofConsumers = errors.New(strings.Join(r.failures, "; "))
 	}
 	c.warnings = slices.Concat(r.warnings, consumerWarnings(c.topic.Name, r.copied))
+	if c.original.config.Retention == jsapi.InterestPolicy {
+		c.warnings = append(c.warnings, exhaustionWarnings(c.topic.Name, r.copied)...)
+	}
 	var lacking []record.Offset
 	complete, ofRemovals := c.align(ctx, func(offsets []record.Offset) (err error) {
 		if len(lacking) == 0 {
@@ -201,11 +225,46 @@ func (c *candidate) finish(ctx context.Context) error {
 	if dropped := c.original.droppedWarning(); dropped != "" {
 		c.warnings = append(c.warnings, "stream "+c.topic.Name+": "+dropped)
 	}
+	var ofSchedules error
 	if c.original.config.AllowMsgSchedules {
+		ofSchedules = c.skipFired(ctx)
 		c.warnings = append(c.warnings, fmt.Sprintf("the schedules of stream %s now fire here, and go on at the source until you delete it "+
-			"there; a repeating one may fire once early if its last message was removed before the copy", c.topic.Name))
+			"there", c.topic.Name))
 	}
-	return errors.Join(ofSettings, ofConsumers, cmp.Or(ofRemovals, c.checkFits(ctx)))
+	return errors.Join(ofSettings, ofConsumers, ofSchedules, cmp.Or(ofRemovals, c.checkFits(ctx)))
+}
+
+// skipFired postpones the repeating schedules that are overdue here. A source that stands still has fired them, and has removed those
+// messages before they were copied.
+func (c *candidate) skipFired(ctx context.Context) error {
+	through := cmp.Or(c.original.Time, c.task.Now()).Add(-standstillTime)
+	for from := record.Offset(0); ; {
+		overdue, err := c.target.Streams.Overdue(ctx, c.topic, from, through)
+		if err != nil || len(overdue) == 0 {
+			return err
+		}
+		var offsets []record.Offset
+		var later []stream.Due
+		for _, d := range overdue {
+			offsets, from = append(offsets, d.Schedule), d.Schedule+1
+		}
+		err = c.pager.each(ctx, offsets, func(m *message) bool {
+			i, _ := slices.BinarySearch(offsets, m.offset())
+			headers, _ := nats.ParseHeader(m.Header, nil)
+			if s, err := schedule.Parse(m.Subject, headers, time.LoadLocation); err == nil { // the stream here reports the others
+				if next, repeats := s.After(time.UnixMilli(overdue[i].Ms), through); repeats {
+					later = append(later, stream.Due{Schedule: m.offset(), Ms: next.UnixMilli()})
+				}
+			}
+			return true
+		})
+		if err == nil {
+			_, err = c.target.Streams.Align(ctx, c.topic, stream.Align{Due: later})
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // checkFits rejects a copy that max_bytes would cut at the promotion. A stream in memory counts fewer bytes for a message at the source.
@@ -231,9 +290,26 @@ func consumerWarnings(name string, copied []originalConsumer) (all []string) {
 	return all
 }
 
+// exhaustionWarnings is for an interest stream. The source does not say which messages a consumer has given up, so that shows only in
+// those that no other consumer needs.
+func exhaustionWarnings(name string, copied []originalConsumer) (all []string) {
+	slowest := record.Offset(maxSequence)
+	for _, o := range copied {
+		slowest = min(slowest, o.next())
+	}
+	for _, o := range copied {
+		if limit := o.config.MaxDeliver; (limit == 1 || limit > 1 && o.Redelivered > 0) && o.next() > slowest {
+			all = append(all, fmt.Sprintf("if consumer %s of stream %s has exhausted max_deliver for some of the sequences %d to %d, those are "+
+				"removed here once the other consumers have acknowledged them; the source keeps them", o.Name, name, slowest+1, o.next()))
+		}
+	}
+	return all
+}
+
 // prepareForced does of the second step what the source allows, and turns the rest into warnings.
 func (m *mirrorTask) prepareForced(ctx context.Context, candidates []*candidate, topics []mirror.Topic) (warnings []string) {
-	const stale = "it may lack messages, have some that were deleted or acknowledged, and its consumers may repeat some"
+	const stale = "it may lack messages, have some that were deleted or acknowledged, its consumers may repeat some, and its schedules " +
+		"may fire again"
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	impatient := time.AfterFunc(forcedTimeout, cancel)

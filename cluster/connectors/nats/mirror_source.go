@@ -106,6 +106,7 @@ type original struct {
 	RawConfig json.RawMessage   `json:"config"`
 	State     jsapi.StreamState `json:"state"`
 	Created   time.Time         `json:"created"`
+	Time      time.Time         `json:"ts"` // of this description, by the source's clock
 	Cluster   *struct {
 		Leader string `json:"leader"`
 	} `json:"cluster"`
@@ -167,13 +168,14 @@ func unknownField(object []byte, into any) string {
 
 // originalConsumer is a consumer of the source.
 type originalConsumer struct {
-	Name       string             `json:"name"`
-	RawConfig  json.RawMessage    `json:"config"`
-	Delivered  jsapi.SequenceInfo `json:"delivered"`
-	AckFloor   jsapi.SequenceInfo `json:"ack_floor"`
-	AckPending int                `json:"num_ack_pending"`
-	Waiting    int                `json:"num_waiting"`
-	PushBound  bool               `json:"push_bound"`
+	Name        string             `json:"name"`
+	RawConfig   json.RawMessage    `json:"config"`
+	Delivered   jsapi.SequenceInfo `json:"delivered"`
+	AckFloor    jsapi.SequenceInfo `json:"ack_floor"`
+	AckPending  int                `json:"num_ack_pending"`
+	Redelivered int                `json:"num_redelivered"` // includes what has exhausted max_deliver, unless that is 1
+	Waiting     int                `json:"num_waiting"`
+	PushBound   bool               `json:"push_bound"`
 
 	config     jsapi.ConsumerConfig
 	unreadable error

@@ -4,11 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
+	natsgo "github.com/nats-io/nats.go"
+
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -120,6 +124,24 @@ func TestKeepsWhatTheOriginalHas(t *testing.T) {
 		o.State.Msgs++
 		if _, ok := keptSpans(o, end); ok {
 			t.Fatalf("seed %d: a wrong count is accepted", seed)
+		}
+	}
+}
+
+// Goal: a message is copied, and counts as equal, only if nats.go shows the same headers on both sides. Method: blocks with blanks and
+// other bytes that a block here cannot hold.
+func TestHeadersAsClientsSeeThem(t *testing.T) {
+	for line, copied := range map[string]bool{
+		"A:1": true, "A:  \t1": true, "A: 1  ": true, "A:": true, ": 1": true, "A: ä%20": true, "A B: 1": false, "Ä: 1": false, "A: 1\r2": false,
+	} {
+		m := &message{Subject: "a", Header: []byte("NATS/1.0\r\n" + line + "\r\nZ: z\r\n\r\n")}
+		stored := record.Record{Key: []byte("a"), TimestampMs: m.Time.UnixMilli()}
+		stored.Headers, _ = nats.ParseHeader(m.Header, nil)
+		there, _ := natsgo.DecodeHeadersMsg(m.Header)
+		here, _ := natsgo.DecodeHeadersMsg(nats.AppendHeader(nil, stored.Headers))
+		_, err := recordOf(m, "", false)
+		if (err == nil) != copied || same(m, &stored, "") != copied || reflect.DeepEqual(there, here) != copied {
+			t.Errorf("%q is %q here, and equal is %t: %v", there, here, same(m, &stored, ""), err)
 		}
 	}
 }

@@ -104,6 +104,12 @@ func (m mirrorStreams) Align(ctx context.Context, t mirror.Topic, a stream.Align
 	return askStream(ctx, m, t, WriteTopic, m.Port.RemoveRecord, stream.Remove{Offset: -1, Align: &a})
 }
 
+// Overdue implements mirror.Streams.
+func (m mirrorStreams) Overdue(ctx context.Context, t mirror.Topic, from record.Offset, by time.Time) ([]stream.Due, error) {
+	d, err := askStream(ctx, m, t, ReadTopic, m.Port.DescribeStream, stream.Describe{DueFrom: &from, DueByMs: by.UnixMilli()})
+	return d.Due, err
+}
+
 // CheckConsumer implements mirror.Streams.
 func (m mirrorStreams) CheckConsumer(of jsapi.StreamConfig, c jsapi.ConsumerConfig) error {
 	settings, err := jetstream.TopicSettings(of, time.Time{}, nil, config.Owner{})
