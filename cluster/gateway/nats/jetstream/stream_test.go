@@ -70,7 +70,7 @@ func TestRefusedRequests(t *testing.T) {
 		{"STREAM.MSG.DELETE.S", `{"seq":9,"no_erase":true}`, 10043, "9"},
 		{"STREAM.MSG.GET.S", `{"seq":1,"last_by_subj":"s.a"}`, 10003, "bad"}, {"STREAM.MSG.GET.S", `{"seq":18446744073709551615}`, 10037, "no"},
 		{"STREAM.INFO.S~0", ``, 10059, "not found"}, {"STREAM.INFO.S.x", ``, 10003, "not supported"},
-		{"STREAM.SNAPSHOT.S", `{}`, 10003, "STREAM.SNAPSHOT"}, {"STREAM.LEADER.STEPDOWN.S", ``, 10010, "cluster"}, {"INFOS", ``, 10003, "INFOS"},
+		{"STREAM.SNAPSHOT.S", `{}`, 10015, "deliver subject"}, {"STREAM.LEADER.STEPDOWN.S", ``, 10010, "cluster"}, {"INFOS", ``, 10003, "INFOS"},
 	}
 	for field, value := range map[string]string{
 		"placement": `{"tags":["a"]}`, "template_owner": `"t"`,
