@@ -243,7 +243,7 @@ func (s *slot) allowance(of *Claims, claim *Claim) int64 {
 	case claim.MinPending <= 0 && claim.MinOut <= 0, claim.MinOut > 0 && int64(s.q.Out()) >= claim.MinOut:
 		return all
 	case claim.MinPending > 0:
-		return min(all, s.q.Pending()-claim.MinPending+1)
+		return min(all, max(s.q.Pending(), 1)-claim.MinPending+1) // a record that is due again counts too
 	}
 	return 0
 }

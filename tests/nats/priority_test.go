@@ -18,7 +18,7 @@ import (
 func TestPriorityGroups(t *testing.T) {
 	compareConsumers(t, map[string]func(clients){
 		"invalid": invalidPriorities, "overflow": overflowPulls, "pinned": pinnedPulls, "lapse": lapsingPin, "ranked": prioritizedPulls,
-		"limits": limitedPulls,
+		"limits": limitedPulls, "brief": briefOverflowPulls, "standby": briefStandbyPull, "worse": briefWorsePull,
 	})
 }
 
@@ -98,6 +98,34 @@ func overflowPulls(c clients) {
 	c.expect(c.pullIn(2, 1, `,"min_pending":1`), "5")
 }
 
+const noWait = `,"no_wait":true`
+
+// briefOverflowPulls has no_wait pulls below their threshold, and then a redelivery as the only message.
+func briefOverflowPulls(c clients) {
+	c.makeWithPolicy(jetstream.PriorityPolicyOverflow, 0)
+	c.publish("1", "2", "3")
+	c.expect(c.pullIn(1, 9, noWait+`,"min_pending":4`), "404 No Messages")
+	c.expect(c.pullIn(2, 9, noWait+`,"min_pending":2`), "1", "2")
+	c.awaitWaiting(0)
+	c.ok(c.expect(c.pullIn(0, 1, ""), "3").Nak())
+	c.expect(c.pullIn(1, 1, `,"min_pending":1`), "3")
+}
+
+func briefStandbyPull(c clients) {
+	c.makeWithPolicy(jetstream.PriorityPolicyPinned, time.Hour)
+	c.publish("1", "2")
+	c.expect(c.pullIn(0, 1, ""), "1")
+	c.expect(c.pullIn(1, 1, noWait), "404 No Messages")
+}
+
+// briefWorsePull is the first pull that a leader sees, and no better one comes.
+func briefWorsePull(c clients) {
+	c.makeWithPolicy(jetstream.PriorityPolicyPrioritized, 0)
+	c.publish("1")
+	c.expect(c.pullIn(1, 2, noWait+`,"priority":5`), "1")
+	c.awaitWaiting(0)
+}
+
 func pinOf(m *nats.Msg) string { return `,"id":"` + m.Header.Get("Nats-Pin-Id") + `"` }
 
 func pinnedPulls(c clients) {
@@ -136,7 +164,9 @@ func limitedPulls(c clients) {
 	large := strings.Repeat("x", 2000)
 	c.makeWithPolicy(jetstream.PriorityPolicyPrioritized, 0)
 	small, best := c.pullIn(0, 5, `,"priority":1,"max_bytes":1000`), c.pullIn(0, 1, "")
-	c.awaitWaiting(2)
+	here := c // other nodes count all pulls of this one as one
+	here.at[1], here.at[2] = c.at[0], c.at[0]
+	here.awaitWaiting(2)
 	c.publish(large)
 	c.expect(best, large)
 	c.publish("2")

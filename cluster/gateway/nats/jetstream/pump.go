@@ -62,7 +62,8 @@ type pump struct {
 	begun, answered uint64 // numbers of the latest call, and of the latest completed Take
 	pace            pace
 	memory          pumpMemory
-	full            bool // records wait, but for acknowledgements or for other clients
+	full            bool // records wait, but for acknowledgements
+	deferred        bool // records wait, but for a pull with a better priority, which may be gone
 	tight           bool // the next record may not fit into the smallest max_bytes
 
 	failingSince, retry time.Time // since when calls fail, and when to retry

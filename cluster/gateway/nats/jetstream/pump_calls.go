@@ -20,6 +20,9 @@ const (
 	takeWait    = 5 * time.Minute
 )
 
+// deferredWait is how often a no_wait pull checks whether records still wait for a better priority.
+const deferredWait = 100 * time.Millisecond
+
 // pumpCall is the broker call that a pump waits for. Its methods do nothing on nil.
 type pumpCall struct {
 	cancel   func() // ends the wait of a Take
@@ -144,7 +147,9 @@ func (p *pump) demand() (t stream.Take, tightest *pull) {
 		if w.bytesLeft > 0 && (tightest == nil || w.bytesLeft < tightest.bytesLeft) {
 			tightest = w
 		}
-		if w.endsWhenEmpty() && !p.full {
+		if w.endsWhenEmpty() && p.deferred {
+			wait = min(wait, deferredWait)
+		} else if w.endsWhenEmpty() && !p.full {
 			wait = 0
 		} else if !w.expires.IsZero() {
 			wait = max(min(wait, w.expires.Sub(p.now)), 0)
@@ -245,7 +250,10 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 // took ends the pulls that the result of a Take completes.
 func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 	empty, wasTight := len(taken.Records) == 0, p.tight
-	p.answered, p.full, p.tight = number, empty && (taken.Hold == queue.HeldMaxOut || taken.Hold == queue.HeldPriority), false
+	p.answered, p.full, p.tight = number, empty && taken.Hold == queue.HeldMaxOut, false
+	// A pull below its threshold or without the pin is simply not served. A Take without an Award predates the consumer's policy.
+	ranks := taken.Award == nil || p.consumer != nil && p.consumer.PriorityPolicy == js.PriorityPolicyPrioritized
+	p.deferred = empty && taken.Hold == queue.HeldPriority && ranks
 	switch {
 	case !empty:
 		p.pace.delivered(p, taken)
@@ -255,7 +263,7 @@ func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
 		p.end(tightest, exceedsMaxBytes)
 	case taken.TooLarge:
 		p.tight = true
-	case !p.full && !taken.Ready: // as in JetStream, even no_wait waits for acknowledgements
+	case !p.full && !p.deferred && !taken.Ready: // as in JetStream, even no_wait waits for acknowledgements
 		for _, w := range p.pulls {
 			if w.endsWhenEmpty() && w.since < number && p.ready(w) {
 				p.end(w, noMessages)
