@@ -235,7 +235,7 @@ func (p *sending) outcome(ctx context.Context, cl *client.Client) error {
 	case code == fault.RecordTooLarge, code == fault.RecordListTooLarge:
 		f = f.hint("smaller lines, or up to %d bytes: millstream topic alter %s --config max.message.bytes=%[1]d",
 			config.MaxMaxMessageBytes, p.topic)
-	case code == fault.InvalidRecord:
+	case code == fault.InvalidRecord && strings.Contains(p.first.Error(), "it has no key"):
 		f = f.because("the topic is compacted, and takes records with a key only")
 		f = f.hint("`millstream produce -k KEY` gives the records a key")
 	case code == fault.InvalidTimestamp:

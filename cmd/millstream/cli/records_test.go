@@ -204,3 +204,16 @@ func TestPartialOutcome(t *testing.T) {
 		t.Errorf("outcome %v, want unreachable", err)
 	}
 }
+
+// Goal: a rejected record gets its own cause. Method: one without a key for a compacted topic, and one without a schema id.
+func TestProduceNamesTheCause(t *testing.T) {
+	env := memberWith(t, 1, "lines")
+	for setting, cause := range map[string]string{"cleanup.policy=compact": "compacted", "confluent.value.schema.validation=true": "schema"} {
+		topic := "for-" + cause
+		commandLine(t, "", env, "topic", "create", topic, "--config", setting).must(t, 0)
+		r := commandLine(t, "a\n", env, "produce", topic)
+		if _, why, _ := strings.Cut(r.stderr, "why:"); !strings.Contains(why, cause) || cause == "schema" && strings.Contains(why, "compacted") {
+			t.Errorf("with %s:\n%s", setting, r.stderr)
+		}
+	}
+}
