@@ -282,6 +282,9 @@ func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
 	} else if replaced && f.Next > 0 {
 		c.notify(f.position, "stream %s was deleted and created again. Any messages of the old one after sequence %d were not copied, and "+
 			"the new one is copied from its start", f.source.Name, f.Next)
+	} else if !replaced && f.Mirror && c.index.End() > neverWrittenBefore(c.rules()) {
+		c.notify(f.position, "this mirror has come without its position, and takes stream %s for the one that it has copied up to sequence "+
+			"%d. If that stream was created again since, create the mirror again too", f.source.Name, c.index.End())
 	}
 	isNew := !f.Origin.IsZero() || fault.CodeOf(f.trouble) == fault.UnknownTopicOrPartition // so all its records are expected
 	f.Unsearched = f.Origin.IsZero() && !f.Mirror && c.index.End() > neverWrittenBefore(c.rules())

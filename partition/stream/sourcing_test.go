@@ -200,3 +200,14 @@ func TestThrottledSourcesTakeTurns(t *testing.T) {
 	same(t, "records", len(s.log), 6)
 	s.reports(t, "")
 }
+
+// Goal: a mirror without its position says that it cannot know its origin. Method: a restart with its rows, and one without.
+func TestMirrorWithoutRowsReportsIt(t *testing.T) {
+	s := caughtUp(mirrorOfA)
+	for _, report := range []string{"", "has come without its position"} {
+		s.restart()
+		s.pass(3 * time.Second)
+		s.reports(t, report)
+		clear(s.rows)
+	}
+}
