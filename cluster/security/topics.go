@@ -101,6 +101,9 @@ func describeNewTopic(t broker.NewTopic, c broker.CreatedTopic) string {
 func (a authorization) redact(topic string, err error) error {
 	switch code := fault.CodeOf(err); {
 	case a.super():
+	case code == fault.SubjectsOverlap && strings.Contains(err.Error(), " would republish "):
+		return fault.New(code, "one of topic %s and another stream would republish to subjects of the other", topic).
+			WithHint("choose other subjects or another destination, or ask an administrator which stream it is")
 	case code == fault.SubjectsOverlap:
 		return fault.New(code, "a subject of topic %s overlaps with one of another stream", topic).
 			WithHint("a subject leads to one stream: choose another, or ask an administrator which stream has it")

@@ -74,10 +74,13 @@ func (p *publisher) stage(st *streamView, id, inbox []byte) *apiError {
 	key := batchKey{topic: st.topic.ID, id: string(id)}
 	o := p.resumeBatch(key)
 	if o == nil {
+		if sequence != 1 && key == p.refused { // the client may not have waited for a response to the first message
+			return errManyAtomicBatches
+		}
 		if sequence != 1 {
 			return errIncompleteBatch
 		}
-		if o = p.beginBatch(st, key); o == nil {
+		if o = p.beginBatch(key); o == nil {
 			return errManyAtomicBatches
 		}
 		name := clientName(p.client.Who())

@@ -30,9 +30,8 @@ type streamView struct {
 	client    clientSettings
 	transform *mapping.Mapping // of the subjects of publishes; may be nil
 
-	// All views of one topic share these.
+	// All views of one topic share this.
 	conditionMs *atomic.Int64 // when a publish last had a condition
-	openBatches *atomic.Int64
 }
 
 // clientSettings is the stream settings that the engine stores for clients but does not use: config.Stream.Client.
@@ -61,7 +60,7 @@ func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_"
 func newView(t broker.Topic) *streamView {
 	st := &streamView{
 		name: streamName(t.Name), topic: t, prefix: t.Config.SubjectPrefix(t.Name), config: t.Config.Stream,
-		conditionMs: new(atomic.Int64), openBatches: new(atomic.Int64),
+		conditionMs: new(atomic.Int64),
 	}
 	if st.config == nil {
 		st.config, st.client.AllowDirect = &config.Stream{}, true
@@ -156,7 +155,7 @@ func (s *Service) current() *catalog {
 			before := st
 			st = newView(t)
 			if before != nil {
-				st.conditionMs, st.openBatches = before.conditionMs, before.openBatches
+				st.conditionMs = before.conditionMs
 			}
 		}
 		c.byName[st.name] = st

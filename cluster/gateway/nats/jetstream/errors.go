@@ -3,6 +3,7 @@ package jetstream
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -62,6 +63,9 @@ func errorOf(err error, otherwise *apiError) *apiError {
 	case fault.RecordNotFound:
 		return errNoMessage
 	case fault.SubjectsOverlap:
+		if strings.Contains(err.Error(), " would republish ") { // no stream lists those subjects
+			return errSubjectsOverlap.withText("%s: %v", errSubjectsOverlap.Description, err)
+		}
 		return errSubjectsOverlap
 	case fault.RecordTooLarge, fault.RecordListTooLarge:
 		return errTooLarge

@@ -132,7 +132,7 @@ func (p *publisher) addFast(st *streamView, reply, inbox []byte) *apiError {
 		if step.sequence != 1 || step.operation == fastPing {
 			return errUnknownBatch
 		}
-		if o = p.beginBatch(st, key); o == nil {
+		if o = p.beginBatch(key); o == nil {
 			return errManyFastBatches
 		}
 		o.fast = &fastBatch{id: key.id, flow: step.flow, gapsOK: step.gapsOK}

@@ -5,13 +5,14 @@ package jetstream
 
 import (
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Limits of open batches, atomic and fast together, on one node.
+// Limits of open batches, atomic and fast together, on one node. One client gets three quarters of those of a stream and of the node.
 const (
 	maxConnectionBatches = 250
 	maxStreamBatches     = 1000
@@ -33,21 +34,60 @@ type openBatch struct {
 	staged *stagedBatch
 	fast   *fastBatch
 
-	counts  [2]*atomic.Int64 // of its stream and its node
+	counts  *batchCounts
+	scope   batchScope
 	timer   *time.Timer
 	expired atomic.Bool
 }
 
+// batchScope is the batches of a client on a stream. A zero field stands for all clients, or all streams.
+type batchScope struct {
+	client string
+	topic  record.TopicID
+}
+
+// batchCounts is how many batches are open on a node.
+type batchCounts struct {
+	mu   sync.Mutex
+	open map[batchScope]int
+}
+
+// add counts a batch in or, with -1, out. It reports whether all limits that concern the batch hold.
+func (c *batchCounts) add(of batchScope, n int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open == nil {
+		c.open = map[batchScope]int{}
+	}
+	within := true
+	for _, l := range [...]struct {
+		scope batchScope
+		most  int
+	}{
+		{batchScope{}, maxNodeBatches}, {batchScope{topic: of.topic}, maxStreamBatches},
+		{batchScope{client: of.client}, maxNodeBatches * 3 / 4}, {of, maxStreamBatches * 3 / 4},
+	} {
+		c.open[l.scope] += n
+		if within = within && c.open[l.scope] <= l.most; c.open[l.scope] == 0 {
+			delete(c.open, l.scope)
+		}
+	}
+	return within
+}
+
 // beginBatch opens a batch, which the reader then owns; nil if there are too many.
-func (p *publisher) beginBatch(st *streamView, key batchKey) *openBatch {
+func (p *publisher) beginBatch(key batchKey) *openBatch {
 	if len(p.begun) >= maxConnectionBatches {
 		maps.DeleteFunc(p.begun, func(_ batchKey, o *openBatch) bool { return o.expired.Load() })
 	}
-	o := &openBatch{counts: [...]*atomic.Int64{st.openBatches, &p.s.openBatches}}
-	ofStream, ofNode := o.counts[0].Add(1), o.counts[1].Add(1)
-	if ofStream > maxStreamBatches || ofNode > maxNodeBatches || len(p.begun) >= maxConnectionBatches {
+	o := &openBatch{counts: &p.s.openBatches, scope: batchScope{"client " + clientName(p.client.Who()), key.topic}}
+	if !o.counts.add(o.scope, 1) || len(p.begun) >= maxConnectionBatches {
 		o.release()
+		p.refused = key
 		return nil
+	}
+	if p.refused == key {
+		p.refused = batchKey{}
 	}
 	if p.begun == nil {
 		p.begun = map[batchKey]*openBatch{}
@@ -88,8 +128,7 @@ func (o *openBatch) release() {
 	if o.staged != nil {
 		o.staged.release()
 	}
-	o.counts[0].Add(-1)
-	o.counts[1].Add(-1)
+	o.counts.add(o.scope, -1)
 }
 
 // abandonBatches closes all batches of a connection that has ended.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -19,6 +20,10 @@ func (p *heldPort) stageMessage(c router.Session, id, sequence, size int) string
 	c.Publish(&nats.Message{Subject: []byte("s"), Reply: []byte("r"), Header: header, Payload: make([]byte, size)})
 	return p.answers[len(p.answers)-1]
 }
+
+type otherUser struct{ *heldPort }
+
+func (otherUser) Who() caller.Who { return caller.Who{Remote: "192.0.2.1:4000"} }
 
 func hasCode(t *testing.T, what, response string, want *apiError) {
 	t.Helper()
@@ -35,8 +40,13 @@ func TestOpenBatchesAreBounded(t *testing.T) {
 		s := first.(*session).s
 		s.publishes = budget.NewPool(1 << 30)
 		var sessions []router.Session
-		for range maxStreamBatches / maxConnectionBatches {
+		for i := range maxStreamBatches / maxConnectionBatches {
 			c := s.Open(p)
+			if i*maxConnectionBatches == maxStreamBatches*3/4 {
+				hasCode(t, "beyond the client's share", p.stageMessage(c, 0, 1, 0), errManyAtomicBatches)
+				hasCode(t, "its next message", p.stageMessage(c, 0, 2, 0), errManyAtomicBatches)
+				c = s.Open(otherUser{p})
+			}
 			for id := range maxConnectionBatches {
 				if response := p.stageMessage(c, id, 1, 100<<10); response != "" && len(sessions) == 0 {
 					t.Fatal(response)
@@ -53,7 +63,7 @@ func TestOpenBatchesAreBounded(t *testing.T) {
 		<-time.After(batchTimeout)
 		synctest.Wait()
 		hasCode(t, "after the timeout", p.stageMessage(first, 0, 2, 0), errIncompleteBatch)
-		if n, staged, held := s.openBatches.Load(), s.staging.Usage(0).Used, s.publishes.Usage(0).Used; n != 0 || staged+held != 0 {
+		if n, staged, held := len(s.openBatches.open), s.staging.Usage(0).Used, s.publishes.Usage(0).Used; n != 0 || staged+held != 0 {
 			t.Errorf("%d batches hold %d and %d bytes", n, staged, held)
 		}
 		if response := p.stageMessage(sessions[0], -1, 1, 0); response != "" {

@@ -51,6 +51,7 @@ type publisher struct {
 	nowMs     int64 // when the first buffered message arrived
 	flights   []flight
 	begun     map[batchKey]*openBatch // the client's atomic and fast batches
+	refused   batchKey                // the last one that was beyond a limit
 
 	leaderless time.Time      // start of the last unsuccessful wait for a leader
 	awaited    record.TopicID // the topic of that wait

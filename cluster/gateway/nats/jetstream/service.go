@@ -111,7 +111,7 @@ type Service struct {
 	bytes          *budget.Bytes // of publishes that are in flight
 	requests       *budget.Bytes // counts requests, not bytes
 	staging        *budget.Pool  // for atomic batches before their commit
-	openBatches    atomic.Int64
+	openBatches    batchCounts
 	stored         atomic.Pointer[measured]
 	asked, refused atomic.Uint64 // requests of the API so far
 
