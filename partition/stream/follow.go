@@ -69,7 +69,7 @@ func (c *Core) onLoaded(in Loaded) {
 func (c *Core) beginIndex() {
 	x, err := index.New(index.Options{
 		Topic: c.topic, Prefix: c.settings.Prefix, Limits: c.settings.Limits, Start: c.view.LogStart, End: c.view.LastStable, Open: c.cache,
-		MaxSubjects: c.settings.maxSubjects(),
+		MaxSubjects: c.settings.maxSubjects(), StoresGaps: c.settings.StoresGaps,
 	}, rowsOf(c.saver.index))
 	if err != nil {
 		c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))

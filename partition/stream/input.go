@@ -27,6 +27,7 @@ type Settings struct {
 	ShortageIDs int
 
 	StoresMissed bool // every node reads rows with a queue.Missed
+	StoresGaps   bool // see index.Options
 
 	Mirrored    bool          // only a mirror changes the log
 	Imported    bool          // the log is, or began as, a copy from another cluster or an archive

@@ -24,6 +24,7 @@ var formatGates = map[string]func(*placement.Table) error{
 	"partition/queue missedRowVersion 3":                        meta.KnowLosses,
 	"partition/stream dueVersion 1":                             meta.KnowPublishing,
 	"partition/stream positionVersion 1":                        meta.KnowPublishing,
+	"partition/stream/index gapVersion 1":                       meta.KnowMirrors,
 	"proto/disk/v1 MetadataCommandVersion 21":                   meta.KnowMirrors,
 	"proto/disk/v1 MetadataSnapshotVersion 17":                  meta.KnowMirrors,
 	"state/objectstore/encrypted formatVersion 1":               meta.KnowEncryption,

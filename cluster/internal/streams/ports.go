@@ -79,6 +79,7 @@ func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 				topic, settings = t, h.settingsOf(t, number)
 			}
 			table, settings.StoresMissed = current, meta.KnowLosses(current) == nil
+			settings.StoresGaps = meta.KnowMirrors(current) == nil // so before any log can be copied
 		}
 		settings.Shortage = h.c.Shortage()
 		return settings
@@ -108,7 +109,7 @@ func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_"
 // would evict old records for which the original had room. The mirror removes what the original has evicted.
 func limitsOfCopy(l index.Limits, c *config.Topic) index.Limits {
 	l.MaxRecords, l.MaxBytes = 0, 0
-	if s := c.Stream; s != nil && !c.Compact && !(s.DenyDelete && s.Retention == config.RetainToLimits) {
+	if s := c.Stream; s != nil && !c.Compact && (!s.DenyDelete || s.Retention != config.RetainToLimits) {
 		l.MaxPerSubject = 0
 	}
 	return l

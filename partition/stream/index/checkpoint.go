@@ -17,6 +17,10 @@ type checkpoint struct {
 	current *chunk           // one of them, decoded
 	number  int64            // which
 
+	gaps       gaps
+	loadedGaps gaps            // those of the rows that the index began with
+	storedGaps map[int64]int64 // the ends of those that have a row, by their starts
+
 	stored  map[int64]struct{} // chunks that have a row
 	dirty   map[int64]struct{}
 	touched int64 // one key of dirty plus 1, to save map lookups
@@ -46,9 +50,12 @@ func (x *Index) Changes() []state.StateRow {
 			c.stored[n] = struct{}{}
 		}
 	}
+	gapRows, passedGaps := c.gapChanges(lowest)
+	rows = append(rows, gapRows...)
 	h := head{through: x.end, first: x.first, keep: x.Keep(), limits: x.limits.ofLog(), lastMs: x.lastMs, lastID: x.lastID}
 	rows = append(rows, state.StateRow{Key: []byte{headKey}, Value: h.encode()})
 	deletes := len(rows)
+	rows = append(rows, passedGaps...)
 	for n := range c.stored {
 		if n < lowest {
 			rows = append(rows, state.StateRow{Key: chunkKey(n)})
@@ -82,9 +89,18 @@ func (x *Index) chunkAt(n int64) *chunk {
 func (x *Index) restore(rows []state.StateRow) error {
 	c, o := &x.saved, &x.options
 	*c = checkpoint{chunks: map[int64][]byte{}, stored: map[int64]struct{}{}, dirty: map[int64]struct{}{}}
+	c.storedGaps = map[int64]int64{}
 	c.unsaved = o.Limits.ofLog() != Limits{} // a later incarnation must know these limits, in case they are raised meanwhile
 	for _, row := range rows {
 		if row.Value == nil {
+			continue
+		}
+		if isGap(row) {
+			g, err := decodeGap(row)
+			if err != nil {
+				return err
+			}
+			c.storedGaps[g.from] = g.to
 			continue
 		}
 		if len(row.Key) != 1 || row.Key[0] != headKey {
@@ -115,6 +131,7 @@ func (x *Index) restore(rows []state.StateRow) error {
 			}
 		}
 	}
+	c.restoreGaps()
 	x.blockCache.begin = x.end
 	x.beginEvictions()
 	x.resume()
@@ -138,7 +155,7 @@ func (x *Index) resume() {
 
 // removed reports whether the rows have an offset below T as removed.
 func (c *checkpoint) removed(o record.Offset) bool {
-	if o < c.floor {
+	if o < c.floor || c.loadedGaps.have(int64(o/chunkOffsets)) {
 		return true
 	}
 	k := c.chunk(int64(o / chunkOffsets))
@@ -164,21 +181,25 @@ func (c *checkpoint) touch(o record.Offset) {
 	}
 }
 
-// maxGapRows bounds the rows that gaps add to a checkpoint, which then spans 8 billion offsets. A copied log may skip any number.
-const maxGapRows = 1 << 18
-
-// passed notes offsets without records. They count as removed, since another replica's log may not be compacted as far. Of a gap that
-// exceeds maxGapRows, only the ends are noted.
-func (c *checkpoint) passed(from, to record.Offset) {
-	if whole := int64(to/chunkOffsets-from/chunkOffsets) - 1; whole > 0 && whole > int64(maxGapRows-len(c.stored)-len(c.dirty)) {
-		c.passed(from, from-from%chunkOffsets+chunkOffsets)
-		from = to - to%chunkOffsets
+// passed notes offsets without records. They count as removed, since another replica's log may not be compacted as far.
+func (c *checkpoint) passed(from, to record.Offset, storesGaps bool) {
+	whole := gap{int64((from-1)/chunkOffsets) + 1, int64(to / chunkOffsets)}
+	many := whole.to-whole.from > max(1, int64(maxPlainRows-len(c.stored)-len(c.dirty)))
+	if covered := whole.from < whole.to && c.gaps.cover(whole); covered || many && (storesGaps || len(c.storedGaps) > 0) {
+		c.gaps, c.hasGaps = c.gaps.with(whole), c.hasGaps || !covered
+		c.passedPlainly(from, record.Offset(whole.from*chunkOffsets))
+		from = record.Offset(whole.to * chunkOffsets)
 	}
+	c.passedPlainly(from, to)
+}
+
+func (c *checkpoint) passedPlainly(from, to record.Offset) {
 	for from < to {
 		base := from - from%chunkOffsets
 		end := base + min(to-base, chunkOffsets)
 		k := c.chunk(int64(base / chunkOffsets))
-		if k == nil || end > c.through || k.next(int(from-base), false) < int(end-base) {
+		noted := k != nil && end <= c.through && k.next(int(from-base), false) >= int(end-base)
+		if !noted && !c.gaps.have(int64(base/chunkOffsets)) {
 			c.touch(from)
 			c.hasGaps = true
 		}

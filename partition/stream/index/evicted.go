@@ -51,9 +51,10 @@ func (x *Index) Evicted(from, to record.Offset) int64 {
 	if from >= covered {
 		return count
 	}
+	count -= x.saved.loadedGaps.count(from, covered)
 	for n, value := range e.chunks { // and not the offsets, of which a gap may have any number
 		base := record.Offset(n * chunkOffsets)
-		if o, end := max(base, from), min(base+chunkOffsets, covered); o < end {
+		if o, end := max(base, from), min(base+chunkOffsets, covered); o < end && !x.saved.loadedGaps.have(n) {
 			removed, _ := decodeChunk(value) // restore has checked it
 			for ; o < end; o++ {
 				if removed.has(int(o - base)) {

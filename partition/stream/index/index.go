@@ -23,6 +23,8 @@ type Options struct {
 	// enough, and never while a cache is open. Nil: all stays in memory.
 	Open func(wipe bool) (Cache, error)
 
+	StoresGaps bool // every node reads the rows of gaps, which 0.3.0 does not
+
 	MemoryBytes int // of blocks that the cache has too; 0: 8 MiB
 	MaxSubjects int // 0: 10 million
 	MaxIDs      int // beyond so many message ids the oldest are forgotten early; 0: 16 million
@@ -157,7 +159,7 @@ func (x *Index) Advance(to record.Offset) {
 		return
 	}
 	if x.records > 0 {
-		x.saved.passed(x.end, to)
+		x.saved.passed(x.end, to, x.options.StoresGaps)
 	} else {
 		x.first = to
 	}

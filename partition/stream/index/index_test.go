@@ -2,6 +2,7 @@ package index
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -156,7 +157,7 @@ func TestLongGaps(t *testing.T) {
 	t.Parallel()
 	const records, last = 100, 1 << 60
 	build := func(rows ...state.StateRow) *Index {
-		x := begin(t, Options{End: last + 1}, rows...)
+		x := begin(t, Options{End: last + 1, StoresGaps: true}, rows...)
 		for i := range record.Offset(records) {
 			x.Add(noon, &record.Record{Offset: i << 34, Key: []byte("k")})
 		}
@@ -166,10 +167,49 @@ func TestLongGaps(t *testing.T) {
 	x := build()
 	x.Remove(1 << 34)
 	rows := x.Changes()
-	if x = build(rows...); len(rows) > 3*records || x.Records() != records || x.Has(1<<34) || !x.Has(last) {
+	if x = build(rows...); len(rows) > 3*records+3 || x.Records() != records || x.Has(1<<34) || !x.Has(last) {
 		t.Errorf("%d rows, %d records", len(rows), x.Records())
 	}
-	if x.Trim(last); x.Evicted(0, last) < records-1 {
+	if x.Trim(last); x.Evicted(0, last) != records-1 {
 		t.Errorf("%d are evicted", x.Evicted(0, last))
+	}
+}
+
+// Goal: a record in a gap never comes back, and a gap hides no record that is written after the log has lost it. Method: rebuilds from a
+// log that is less compacted, and from one that ends in the gap and grows again, with every prefix of its next checkpoint.
+func TestGapsOfOtherLogs(t *testing.T) {
+	t.Parallel()
+	const compacted, cut, fresh, last = 1 << 27, 1<<28 + 5, 1 << 29, 1 << 30
+	build := func(table map[string][]byte, end record.Offset, offsets ...record.Offset) *Index {
+		x := begin(t, Options{End: end, StoresGaps: true}, rowsOf(table)...)
+		for _, o := range offsets {
+			x.Add(noon, &record.Record{Offset: o, Key: []byte("k")})
+		}
+		x.Advance(end)
+		return x
+	}
+	table := map[string][]byte{}
+	for _, row := range build(table, last+1, 0, last).Changes() {
+		table[string(row.Key)] = row.Value
+	}
+	if x := build(table, last+1, 0, compacted, cut-1, last); len(table) > 4 || x.Records() != 2 {
+		t.Fatalf("%d rows, %d records", len(table), x.Records())
+	}
+	x := build(table, cut, 0)
+	x.Add(noon, &record.Record{Offset: cut, Key: []byte("k")})
+	x.Add(noon, &record.Record{Offset: fresh, Key: []byte("k")})
+	var rebuilt *Index
+	for _, row := range x.Changes() {
+		table[string(row.Key)] = row.Value
+		if rebuilt = build(table, cut, 0, compacted, cut-1); rebuilt.Records() != 1 {
+			t.Errorf("after row %q: %d records", row.Key, rebuilt.Records())
+		}
+	}
+	if rebuilt = build(table, fresh+1, 0, compacted, cut-1, cut, fresh); rebuilt.Records() != 3 || !rebuilt.Has(cut) || !rebuilt.Has(fresh) {
+		t.Errorf("%d records", rebuilt.Records())
+	}
+	if rebuilt.Trim(fresh); slices.ContainsFunc(rebuilt.Changes(), func(r state.StateRow) bool { return isGap(r) && r.Value != nil }) ||
+		len(rebuilt.saved.storedGaps) > 0 {
+		t.Errorf("gaps before the first record: %v", rebuilt.saved.storedGaps)
 	}
 }

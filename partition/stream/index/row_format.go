@@ -14,11 +14,14 @@ import (
 //	'h'                   → version, T, first, keep, max records, max bytes, max per subject, allowed, last time, last id
 //	'r', number (8 bytes) → version, asRuns, lengths of kept and removed offsets in turn
 //	                      │ version, asBits, a bit for each offset, the lowest first
+//	'g', number (8 bytes) → version, the number of the first chunk after the gap
 const (
 	rowVersion = 1
+	gapVersion = 1
 
 	headKey     = 'h'
 	chunkPrefix = 'r'
+	gapPrefix   = 'g'
 
 	asRuns = 0
 	asBits = 1
@@ -146,4 +149,19 @@ func decodeChunk(b []byte) (*chunk, error) {
 		r.fail()
 	}
 	return c, verdictOn(version, r.done())
+}
+
+func gapKey(n int64) []byte { return binary.BigEndian.AppendUint64([]byte{gapPrefix}, uint64(n)) }
+
+func (g gap) row() state.StateRow {
+	return state.StateRow{Key: gapKey(g.from), Value: appendNumbers([]byte{gapVersion}, g.to)}
+}
+
+func isGap(row state.StateRow) bool { return len(row.Key) == 9 && row.Key[0] == gapPrefix }
+
+func decodeGap(row state.StateRow) (gap, error) {
+	r := reader{rest: row.Value}
+	version := r.byte()
+	g := gap{int64(binary.BigEndian.Uint64(row.Key[1:])), r.number(never / chunkOffsets)}
+	return g, verdictOn(version, r.done() && 0 <= g.from && g.from < g.to)
 }
