@@ -108,6 +108,8 @@ type Config struct {
 	CheckStore func(timeout time.Duration, done func(error))
 	// BackupsInStore is passed on in each Overview.
 	BackupsInStore bool
+	// Shortage returns an error while the node is nearly out of memory. May be nil.
+	Shortage func() error
 
 	// Serves reports whether readers may be sent to a replica on another member. Nil: to none.
 	Serves func(placement.Replica) bool

@@ -161,6 +161,11 @@ func (b *Broker) routeMirrored(tp record.TopicPartition) (*placement.Topic, Repl
 // admitCopy is admit for batches that the other cluster has accepted under its own settings. So it checks only that every reader can
 // decode them, and that the node has room.
 func (b *Broker) admitCopy(t *placement.Topic, frame []byte) error {
+	if t.Config.Stream != nil && b.c.Shortage != nil { // scattered records cost a stream's index much memory
+		if err := b.c.Shortage(); err != nil {
+			return err
+		}
+	}
 	switch n := len(frame) - FrameRoom; {
 	case !b.room(len(frame)):
 		return diskFull()

@@ -64,7 +64,7 @@ func (b *Broker) tail(s streamAt, t stream.Tail, done func(stream.Tailed, error)
 				if len(p.want) > 0 {
 					a.Next, a.Pending = p.want[0], a.Pending+int64(len(p.want))
 				}
-				a.Offsets, a.Records = nil, p.records
+				a.Fill(p.records)
 				done(a, nil)
 			}
 		})

@@ -97,6 +97,7 @@ func (c *Core) inherit(f *feed, last foundCopy) {
 	case found && source.Queue != "": // to skip would be to acknowledge
 		c.notify(f.position, "this stream had copies of stream %s already. Those that its consumer %s still has are copied twice",
 			source.Name, source.Queue)
+	case found && source.StartSequence > last.sequence: // the user has said where it continues
 	case found:
 		f.Next, f.Inherited, f.Started = record.Offset(min(last.sequence, 1<<62)), true, true
 		twice := ""
@@ -104,7 +105,7 @@ func (c *Core) inherit(f *feed, last foundCopy) {
 			twice = ". Some of those may be copied twice, since this stream has removed later messages"
 		}
 		c.notify(f.position, "this stream had copies of stream %s already, so only its messages after sequence %d are copied%s. If message %d "+
-			"here is no such copy, give the source another filter, and it starts anew", source.Name, last.sequence, twice, last.at)
+			"here is no such copy, give the source another filter, and it copies all messages again", source.Name, last.sequence, twice, last.at)
 	case removed && mayBeOld:
 		c.notify(f.position, "this stream has come without a position in stream %s, and has removed messages. Any copies among those may be "+
 			"copied twice; raise opt_start_seq to skip them", source.Name)

@@ -6,6 +6,7 @@ package stream
 import (
 	"errors"
 
+	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
@@ -39,7 +40,11 @@ func (c *Core) appendMirrored(r *copyRound) {
 		if copied.Record.Offset < end {
 			continue
 		}
-		if err = c.admitMirrored(r, &copied, &added); err != nil {
+		skipped := index.GapBytes(max(end, r.appending), copied.Record.Offset)
+		if err = c.admitMirrored(r, &copied, &added); err == nil && skipped > 0 {
+			err = c.settings.Shortage
+		}
+		if err != nil {
 			break
 		}
 		if copied.Record.Offset != r.appending || run.Size()+record.RecordSize(&copied.Record) > c.batchBytes() {
@@ -47,7 +52,7 @@ func (c *Core) appendMirrored(r *copyRound) {
 		}
 		must(run.Append(&copied.Record) == nil, "a record within max.message.bytes does not fit a batch")
 		r.appending = copied.Record.Offset + 1
-		r.written += record.RecordSize(&copied.Record)
+		r.written += record.RecordSize(&copied.Record) + skipped
 	}
 	if closeRun(); r.appending == 0 {
 		c.endRound(r, r.count, err)

@@ -87,9 +87,11 @@ func (s *copyingRun) readOrigin(l *life, r ReadOrigin) {
 		if in.Err, _ = answer.(error); in.Err == nil {
 			in.Err = s.maybe(errLost)
 		}
+		var records []record.Record
 		for _, o := range in.Tailed.Offsets {
-			in.Tailed.Records = append(in.Tailed.Records, origin.log[o].Record)
+			records = append(records, origin.log[o].Record)
 		}
+		in.Tailed.Fill(records)
 		if in.Tailed.Seen = (Reached{record.Epoch(len(ends) + 1), in.Tailed.Next}); s.amend != nil {
 			s.amend(r, &in)
 		}
@@ -214,7 +216,7 @@ func (s *copyingRun) checkCopies() map[string]string {
 			copied[from.Stream] = append(copied[from.Stream], record.Offset(from.Sequence-1))
 		} else if log := s.origins["a"].log; rules.IsMirror() && !r.compacted {
 			copied["a"] = append(copied["a"], r.Offset)
-			if int(r.Offset) >= len(log) || fmt.Sprint(log[r.Offset].Value, log[r.Offset].TimestampMs) != fmt.Sprint(r.Value, r.TimestampMs) {
+			if int(r.Offset) >= len(log) || string(log[r.Offset].Value) != string(r.Value) || log[r.Offset].TimestampMs != r.TimestampMs {
 				findings[wrongCopy] = fmt.Sprint("at ", r.Offset)
 			}
 		}

@@ -166,7 +166,7 @@ func (c *Core) buildFeeds() {
 		mirror := c.rules().IsMirror()
 		id := positionID(fmt.Sprintf("%t %s", mirror, source.Key()))
 		if ps.byID[id] == nil {
-			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror}
+			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror, Repeats: c.replacedAt(old, &source)}
 			ps.touch(ps.byID[id])
 		}
 		f := &feed{position: ps.byID[id], savedAt: ps.needed}
@@ -192,6 +192,17 @@ func (c *Core) buildFeeds() {
 		s.round = nil
 	}
 	c.retire()
+}
+
+// replacedAt returns how far the feeds that a new source replaces have copied its origin.
+func (c *Core) replacedAt(old []*feed, source *config.StreamSource) (next record.Offset) {
+	for _, f := range old {
+		stays := slices.ContainsFunc(c.rules().Origins(), func(s config.StreamSource) bool { return s.Key() == f.source.Key() })
+		if f.source.Name == source.Name && f.source.Queue != source.Queue && !stays {
+			next = max(next, f.Next)
+		}
+	}
+	return next
 }
 
 // done returns the offset of the origin before which a feed has finished.
@@ -349,6 +360,11 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
 		}
 		return
 	}
+	if first := a.Records[0].Offset; first < f.Repeats {
+		c.notify(f.position, "the source of stream %s has another consumer now, and has started anew: messages from sequence %d to %d may be "+
+			"copied twice", f.source.Name, sequence(first), f.Repeats)
+	}
+	f.Repeats = 0
 	c.moveTo(f.position, a.Records[0].Offset, false)
 	r.Tailed, r.read, c.sourcing.round = a, true, r
 	if !f.Mirror {
@@ -365,6 +381,7 @@ func (c *Core) endRound(r *copyRound, copied int, err error) {
 	c.moveTo(r.position, next, copied > 0)
 	c.settleCharge(r, copied)
 	c.sourcing.round, f.pending = nil, r.Pending+int64(len(r.Records)-copied)
+	f.slowed = f.slowed && f.pending > 0
 	if copied > 0 {
 		f.again, f.logged = retry{}, ""
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
@@ -209,5 +210,56 @@ func TestMirrorWithoutRowsReportsIt(t *testing.T) {
 		s.pass(3 * time.Second)
 		s.reports(t, report)
 		clear(s.rows)
+	}
+}
+
+// Goal: a rollup from before the origin allowed them removes nothing in a copy either. Method: one of each kind, and then the setting.
+func TestEarlierRollupsStayInert(t *testing.T) {
+	for _, kind := range []string{"all", "sub"} {
+		w := newWorld(1, &config.Stream{})
+		w.produce("k", false)
+		w.produceRecord(proposal("k", "", nats.HeaderRollup, kind).Record, false)
+		got[Description](t, w, Describe{})
+		w.configure(settingsOf(&config.Stream{AllowRollup: true}))
+		w.produceRecord(proposal("other", "", nats.HeaderRollup, "sub").Record, false)
+		w.run(time.Second, nil)
+		a := got[Tailed](t, w, Tail{Limit: 9})
+		same(t, "inert", a.Inert, []record.Offset{1})
+		a.Fill([]record.Record{w.log[1].Record, w.log[2].Record})
+		same(t, "headers", []int{len(a.Records[0].Headers), len(a.Records[1].Headers), len(w.log[1].Headers)}, []int{0, 1, 1})
+	}
+}
+
+// Goal: a mirror waits instead of skipping to another block of its index while memory is short. Method: a filter that passes one record
+// after a long run of others.
+func TestSparseMirrorWaitsForMemory(t *testing.T) {
+	s := newCopyingRun(1, &config.Stream{Mirror: &config.StreamSource{Name: "a", Filter: "s.rare"}})
+	s.settings.Shortage = fault.New(fault.ThrottlingQuotaExceeded, "short of memory")
+	s.configure(s.settings)
+	for range 5000 {
+		s.origins["a"].produce("k", false)
+	}
+	s.origins["a"].produce("rare", false)
+	s.pass(3 * time.Second)
+	s.reports(t, "short of memory")
+	s.settings.Shortage = nil
+	s.configure(s.settings)
+	s.pass(time.Minute)
+	same(t, "records", s.life.index.Records(), int64(1))
+	s.reports(t, "")
+}
+
+// Goal: a source that gets a consumer reports the messages that it repeats, and only those. Method: the consumer starts at the first
+// message, or after those that are copied.
+func TestSourceWithNewConsumer(t *testing.T) {
+	for start, report := range map[record.Offset]string{0: "from sequence 1 to 3 may be copied twice", 3: ""} {
+		s := caughtUp(sourceOfA)
+		origin := s.origins["a"]
+		origin.produce("k", false)
+		origin.ask(PutQueue{Name: "q", Config: queue.Config{Start: queue.StartOffset, StartOffset: start}})
+		s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+		s.pass(3 * time.Second)
+		same(t, "records", len(s.log), 7-int(start))
+		s.reports(t, report)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -45,6 +46,7 @@ type Reached struct {
 // Tailed is the response to Tail.
 type Tailed struct {
 	Offsets []record.Offset // from the core; the broker replaces them with Records
+	Inert   []record.Offset // those of them whose rollup has not acted here, although rollups are allowed now; see Fill
 	Records []record.Record // read-only
 	Prefix  string          // of their subjects
 
@@ -57,6 +59,17 @@ type Tailed struct {
 
 	Seen     Reached // from the broker
 	Diverged bool    // the log has lost what Tail.Seen had from End on, and may have other records there; no other field is set
+}
+
+// Fill replaces the offsets with their records. An inert rollup loses its header, which nobody had to be authorized for.
+func (a *Tailed) Fill(records []record.Record) {
+	for i := range records {
+		if _, inert := slices.BinarySearch(a.Inert, records[i].Offset); inert {
+			isRollup := func(h record.Header) bool { return h.Key == nats.HeaderRollup }
+			records[i].Headers = slices.DeleteFunc(slices.Clone(records[i].Headers), isRollup)
+		}
+	}
+	a.Offsets, a.Inert, a.Records = nil, nil, records
 }
 
 // Unread turns a response into that to a Tail without records.
@@ -90,8 +103,9 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	if q.Queue != "" {
 		err = c.tailQueue(t)
 	} else if c.retaining() {
-		err = fault.New(fault.InvalidConfig, "the stream of %s has %s retention, so it is copied only through a consumer", c.name,
-			c.rules().Retention).WithHint("create a durable push consumer with the ack policy flow_control, and name it in the source")
+		err = fault.New(fault.InvalidConfig, "stream %s has %s retention, so it is copied only through a consumer", c.settings.Name,
+			c.rules().Retention).WithHint("create a durable push consumer with the ack policy flow_control that starts at sequence %d, and "+
+			"name it in the source; a mirror must be created again, with a consumer of all messages", sequence(t.next))
 	} else {
 		t.filter, err = filterOf(q.Filters...)
 	}
@@ -203,6 +217,9 @@ func (c *Core) answerTail(t *tail) {
 			break
 		}
 		a.Offsets, a.Next, size = append(a.Offsets, e.Offset), e.Offset+1, size+e.Bytes
+		if c.rules().AllowRollup && c.index.IsInertRollup(e.Offset) {
+			a.Inert = append(a.Inert, e.Offset)
+		}
 	}
 	if a.End-a.Next <= maxCounted {
 		a.Pending = c.index.Count(t.filter, a.Next)

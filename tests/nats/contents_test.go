@@ -298,7 +298,7 @@ func (r *reader) goesOn(original *reader) {
 		for k := range 14 {
 			history, _ := kv.History(ctx, "key"+strconv.Itoa(k))
 			for _, e := range history {
-				revisions[i] = append(revisions[i], fmt.Sprint(e.Key(), e.Revision(), e.Operation(), e.Value()))
+				revisions[i] = append(revisions[i], fmt.Sprint(e.Key(), e.Revision(), e.Operation(), string(e.Value())))
 			}
 		}
 	}

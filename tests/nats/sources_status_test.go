@@ -97,7 +97,7 @@ func TestCopyingSaysWhyItStops(t *testing.T) {
 			c.ok(err)
 			c.until("the lag is right", func() bool { return c.says(targets[i].Name, text).Lag == lag })
 		}
-		if health := p.health(); strings.Contains(health, "does not copy all messages") != (text != "") {
+		if health := p.health(); strings.Contains(health, "may miss or repeat copies") != (text != "") {
 			t.Errorf("with %q, health says %s", text, health)
 		}
 	}

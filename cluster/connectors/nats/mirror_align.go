@@ -156,5 +156,6 @@ func expires(m *message, c *jsapi.StreamConfig, by time.Time) bool {
 	if ttl, ok := nats.ParseTTL(value); c.AllowMsgTTL && ok && ttl > 0 && age >= ttl {
 		return true
 	}
-	return c.MaxAge > 0 && age >= c.MaxAge && !(c.AllowMsgTTL && strings.EqualFold(value, "never"))
+	spared := c.AllowMsgTTL && strings.EqualFold(value, "never")
+	return c.MaxAge > 0 && age >= c.MaxAge && !spared
 }

@@ -53,7 +53,10 @@ func read(archive []byte) (got []string, _ error) {
 		for rest := e.Frame[min(len(e.Frame), mirror.FrameRoom):]; len(rest) > 0; {
 			var b record.Batch
 			b, rest, _ = record.Next(rest)
-			for one := range b.Records(0) {
+			for one, err := range b.Records(0) {
+				if err != nil {
+					return got, err
+				}
 				got = append(got, show(one))
 			}
 			end = e.To

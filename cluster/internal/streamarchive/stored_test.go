@@ -36,7 +36,10 @@ func TestStoredStreamArchive(t *testing.T) {
 		for rest := e.Frame[min(len(e.Frame), mirror.FrameRoom):]; len(rest) > 0; {
 			var b record.Batch
 			b, rest, _ = record.Next(rest) // the reader has checked it
-			for one := range b.Records(0) {
+			for one, err := range b.Records(0) {
+				if err != nil {
+					t.Fatal(err)
+				}
 				got = append(got, fmt.Sprintf("%d %d %s %s %q\n", one.Offset, one.TimestampMs, one.Key, one.Value, one.Headers))
 			}
 			got = append(got, fmt.Sprintln("to", b.LastOffset()+1))

@@ -153,7 +153,7 @@ func originProblems(topic string, response any) (problems []Problem) {
 	for _, s := range d.Sources {
 		if s.Problem != "" {
 			problems = append(problems, Problem{
-				topic, fmt.Sprintf("stream %s does not copy all messages: %s", topic, s.Problem),
+				topic, fmt.Sprintf("stream %s may miss or repeat copies: %s", topic, s.Problem),
 				"`nats stream info " + streamName(topic) + "` shows each origin; a loss is reported for a day",
 			})
 		}

@@ -78,8 +78,8 @@ func (s *Service) stepDown(r *request, st *streamView) (any, error) {
 		return nil, err
 	}
 	if to != 0 && !r.awaitCurrent(st, to, s.now().Add(stepDownRetry)) { // a transfer would pin it, whatever its outcome
-		return nil, errStepDown.withText("preferred server %q is down or behind, so nothing has changed: try again when the stream's "+
-			"info shows it as current", nodeName(to))
+		return nil, errStepDown.withText("the leader does not confirm that preferred server %q is current, so nothing has changed: try "+
+			"again when the stream's info shows that; while a node of 0.3.0 leads, use `millstream cluster transfer-leader`", nodeName(to))
 	}
 	if err := s.transfer(r.who, st, before, to, deadline); err != nil {
 		return nil, errorOf(err, errStepDown)

@@ -29,6 +29,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -52,7 +53,7 @@ const (
 	waitingBytes  = 4 << 20
 
 	// scatterBytes is the memory that a stream's index takes for each of streamarchive.Reader.Scatter.
-	scatterBytes = 768
+	scatterBytes = index.BlockBytes
 	maxScatter   = 4 << 20
 )
 
