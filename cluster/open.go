@@ -159,11 +159,10 @@ func (m *Member) openBroker() (err error) {
 		Probe: m.status.Probe, Examine: m.repairs.Examine, Serves: m.peers.Serves, Cluster: func() broker.Inner { return m.cluster },
 		Now: m.config.Now, Ahead: m.clocks.Ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: func() []config.Entry { return m.config.describe(m.id.member, m.dir, m.listeners.Kafka) },
-		Loggers:      m.levels, Volume: m.storage.Volume, Tiering: m.remote.Describe, Logger: m.config.Logger,
+		Loggers:      m.levels, Volume: m.storage.Volume, Tiering: m.remote.Describe, Logger: m.config.Logger, Shortage: m.memory.Shortage,
 		Settle: m.metadata.CatchUp, Apps: m.apps, Runs: m.apps.Runs, Hosted: m.appStatus, Damage: m.Damage, Traffic: m.traffic,
 		PendingLosses: m.repairs.Pending, LeaderOf: m.peers.Leader, CheckStore: m.remote.Tiering.Check, Validator: m.schemas.Validator,
 		DecompressedBytes: m.memory.Plan.Decompressed(record.MaxDecompressedBytes), BackupsInStore: backupsInStore(m.config),
-		Shortage: m.memory.Shortage,
 	})
 	var others *actors.System
 	if m.cluster = m.broker; m.config.linked() {

@@ -13,6 +13,9 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
+// BlockBytes is the memory that a stream takes for a record that lies far from all others.
+const BlockBytes = index.BlockBytes
+
 // Kept is the response to Effects.Keep, with the errors of Appended.
 type Kept struct{ Err error }
 

@@ -41,11 +41,13 @@ func describeQueuesFromProto(p *peerv1.DescribeQueuesRequest, now time.Time) ofS
 }
 
 func queuesToProto(a stream.Queues, _ time.Time) *peerv1.DescribeQueuesResponse {
-	return &peerv1.DescribeQueuesResponse{Queues: mapped(a.Queues, queueToProto), Total: int64(a.Total)}
+	exhausted := mapped(a.Exhausted, func(o record.Offset) int64 { return int64(o) })
+	return &peerv1.DescribeQueuesResponse{Queues: mapped(a.Queues, queueToProto), Total: int64(a.Total), Exhausted: exhausted}
 }
 
 func queuesFromProto(p *peerv1.DescribeQueuesResponse, _ time.Time) stream.Queues {
-	return stream.Queues{Queues: mapped(p.Queues, queueFromProto), Total: int(p.Total)}
+	exhausted := mapped(p.Exhausted, func(o int64) record.Offset { return record.Offset(o) })
+	return stream.Queues{Queues: mapped(p.Queues, queueFromProto), Total: int(p.Total), Exhausted: exhausted}
 }
 
 func queueToProto(d queue.Description) *peerv1.QueueDescription {

@@ -29,7 +29,6 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
-	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -53,7 +52,7 @@ const (
 	waitingBytes  = 4 << 20
 
 	// scatterBytes is the memory that a stream's index takes for each of streamarchive.Reader.Scatter.
-	scatterBytes = index.BlockBytes
+	scatterBytes = stream.BlockBytes
 	maxScatter   = 4 << 20
 )
 
