@@ -102,7 +102,7 @@ func failAll(n int, err error) []error {
 func (b *Broker) Copy(c Copy, done func(Produced)) {
 	t, r, err := b.routeMirrored(c.Partition)
 	if err == nil {
-		err = b.admitCopy(t, c.Frame)
+		err = b.admitCopy(t, c.Frame, c.End)
 	}
 	if err != nil {
 		done(notProduced(unapplied.Mark(err)))
@@ -160,12 +160,7 @@ func (b *Broker) routeMirrored(tp record.TopicPartition) (*placement.Topic, Repl
 
 // admitCopy is admit for batches that the other cluster has accepted under its own settings. So it checks only that every reader can
 // decode them, and that the node has room.
-func (b *Broker) admitCopy(t *placement.Topic, frame []byte) error {
-	if t.Config.Stream != nil && b.c.Shortage != nil { // scattered records cost a stream's index much memory
-		if err := b.c.Shortage(); err != nil {
-			return err
-		}
-	}
+func (b *Broker) admitCopy(t *placement.Topic, frame []byte, end record.Offset) error {
 	switch n := len(frame) - FrameRoom; {
 	case !b.room(len(frame)):
 		return diskFull()
@@ -175,18 +170,26 @@ func (b *Broker) admitCopy(t *placement.Topic, frame []byte) error {
 		return fault.New(fault.RecordListTooLarge, "%d bytes of batches for one partition of topic %q are over %d",
 			n, t.Name, config.MaxMaxMessageBytes)
 	}
+	var span, records int64
 	for rest := frame[FrameRoom:]; len(rest) > 0; {
 		batch, tail, err := record.Next(rest)
 		if err != nil {
 			return err
 		}
+		span, records = int64(batch.LastOffset()-end), records+int64(batch.Count())
 		if err := b.admitCopiedBatch(batch); err != nil {
 			return fault.New(fault.CodeOf(err), "the batch at offset %d cannot be copied to %q: %w", batch.BaseOffset(), t.Name, err)
 		}
 		rest = tail
 	}
+	if scattered := span > denseSpan*(records+1); scattered && t.Config.Stream != nil && b.c.Shortage != nil {
+		return b.c.Shortage()
+	}
 	return nil
 }
+
+// denseSpan is the most offsets per record at which copies cost a stream's index little memory.
+const denseSpan = 64
 
 // admitCopiedBatch calls only a wrong checksum damage, which another fetch may cure.
 func (b *Broker) admitCopiedBatch(batch record.Batch) error {

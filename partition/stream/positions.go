@@ -64,7 +64,8 @@ type position struct {
 	Unsearched bool `json:"unsearched,omitempty"` // see inherit.go
 	Inherited  bool `json:"inherited,omitempty"`  // Next is from that search, and the origin has not responded since
 
-	Repeats record.Offset `json:"repeats,omitempty"` // the source that this one has replaced had copied the records before it
+	Queue   string `json:"queue,omitempty"`   // of its source
+	Replace bool   `json:"replace,omitempty"` // it has read nothing since it was added, and may replace a source with another Queue
 
 	Retired time.Time `json:"retired,omitzero"` // when the source was removed; it continues here if it is added again
 

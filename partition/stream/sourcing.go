@@ -166,14 +166,14 @@ func (c *Core) buildFeeds() {
 		mirror := c.rules().IsMirror()
 		id := positionID(fmt.Sprintf("%t %s", mirror, source.Key()))
 		if ps.byID[id] == nil {
-			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror, Repeats: c.replacedAt(old, &source)}
+			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror, Queue: source.Queue, Replace: !mirror}
 			ps.touch(ps.byID[id])
 		}
 		f := &feed{position: ps.byID[id], savedAt: ps.needed}
 		if i := slices.IndexFunc(old, func(o *feed) bool { return o.position == f.position }); i >= 0 {
 			f = old[i]
 		} else if !f.Retired.IsZero() {
-			f.Retired, f.savedAt = time.Time{}, ps.demandSave(f.position)
+			f.Retired, f.Replace, f.savedAt = time.Time{}, true, ps.demandSave(f.position)
 		}
 		f.source, f.transforms, f.again = source, nil, retry{}
 		for _, t := range source.Transforms {
@@ -194,15 +194,19 @@ func (c *Core) buildFeeds() {
 	c.retire()
 }
 
-// replacedAt returns how far the feeds that a new source replaces have copied its origin.
-func (c *Core) replacedAt(old []*feed, source *config.StreamSource) (next record.Offset) {
-	for _, f := range old {
-		stays := slices.ContainsFunc(c.rules().Origins(), func(s config.StreamSource) bool { return s.Key() == f.source.Key() })
-		if f.source.Name == source.Name && f.source.Queue != source.Queue && !stays {
-			next = max(next, f.Next)
+// noteRepeats reports if the first record that an added source reads was copied by a removed one, which read through another queue.
+func (c *Core) noteRepeats(f *feed, first record.Offset) {
+	var copied record.Offset
+	for _, p := range c.positions.byID {
+		if !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue {
+			copied = max(copied, p.Next)
 		}
 	}
-	return next
+	if f.Replace = false; first < copied {
+		c.notify(f.position, "stream %s is read through another consumer than before, or through none: messages from sequence %d to %d may "+
+			"be copied twice", f.source.Name, sequence(first), copied)
+	}
+	c.positions.touch(f.position)
 }
 
 // done returns the offset of the origin before which a feed has finished.
@@ -360,11 +364,9 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
 		}
 		return
 	}
-	if first := a.Records[0].Offset; first < f.Repeats {
-		c.notify(f.position, "the source of stream %s has another consumer now, and has started anew: messages from sequence %d to %d may be "+
-			"copied twice", f.source.Name, sequence(first), f.Repeats)
+	if f.Replace {
+		c.noteRepeats(f, a.Records[0].Offset)
 	}
-	f.Repeats = 0
 	c.moveTo(f.position, a.Records[0].Offset, false)
 	r.Tailed, r.read, c.sourcing.round = a, true, r
 	if !f.Mirror {

@@ -250,16 +250,20 @@ func TestSparseMirrorWaitsForMemory(t *testing.T) {
 }
 
 // Goal: a source that gets a consumer reports the messages that it repeats, and only those. Method: the consumer starts at the first
-// message, or after those that are copied.
+// message, or after those that are copied, while the stream is not running. Then the source loses it again.
 func TestSourceWithNewConsumer(t *testing.T) {
 	for start, report := range map[record.Offset]string{0: "from sequence 1 to 3 may be copied twice", 3: ""} {
 		s := caughtUp(sourceOfA)
 		origin := s.origins["a"]
 		origin.produce("k", false)
 		origin.ask(PutQueue{Name: "q", Config: queue.Config{Start: queue.StartOffset, StartOffset: start}})
-		s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+		s.settings = settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}})
+		s.restart()
 		s.pass(3 * time.Second)
 		same(t, "records", len(s.log), 7-int(start))
 		s.reports(t, report)
+		s.configure(settingsOf(&sourceOfA))
+		s.pass(3 * time.Second)
+		s.reports(t, "from sequence 4 to 4 may be copied twice")
 	}
 }

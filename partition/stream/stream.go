@@ -222,6 +222,9 @@ func (c *Core) onConfigure(s Settings) {
 	if s.Stream != old.Stream {
 		c.compileMappings()
 	}
+	if c.index != nil {
+		c.index.SetStoresGaps(s.StoresGaps)
+	}
 	if c.serving {
 		c.index.SetLimits(s.Limits)
 		if c.index.Unsaved() {

@@ -55,6 +55,9 @@ func (g gaps) count(from, to record.Offset) (n int64) {
 	return n
 }
 
+// SetStoresGaps changes Options.StoresGaps.
+func (x *Index) SetStoresGaps(on bool) { x.options.StoresGaps = on }
+
 // restoreGaps takes the stored gaps. As with chunks, what they say from T on is void.
 func (c *checkpoint) restoreGaps() {
 	last := int64(c.through / chunkOffsets)
@@ -71,13 +74,13 @@ func (c *checkpoint) restoreGaps() {
 
 // gapChanges returns the rows of gaps that must precede the head, and those that only the new head makes needless.
 func (c *checkpoint) gapChanges(lowest int64) (before, after []state.StateRow) {
-	c.gaps = slices.Delete(c.gaps, 0, c.gaps.endingAfter(lowest))
 	for _, g := range c.gaps {
-		if c.storedGaps[g.from] != g.to {
+		if to, stored := c.storedGaps[g.from]; to != g.to && (stored || g.to > lowest) {
 			c.storedGaps[g.from] = g.to
 			before = append(before, g.row())
 		}
 	}
+	c.gaps = slices.Delete(c.gaps, 0, c.gaps.endingAfter(lowest))
 	for _, from := range slices.Sorted(maps.Keys(c.storedGaps)) {
 		if i := c.gaps.endingAfter(from); i < len(c.gaps) && c.gaps[i].from == from {
 			continue
@@ -97,7 +100,7 @@ const BlockBytes = 768
 
 // GapBytes returns the memory that an index with an end needs for a record at an offset, because that skips to another block.
 func GapBytes(end, next record.Offset) int {
-	if next/blockOffsets > end/blockOffsets {
+	if next > end && next/blockOffsets > (end-1)/blockOffsets {
 		return BlockBytes
 	}
 	return 0
