@@ -71,6 +71,9 @@ type Stream struct {
 	Mirror  *StreamSource  `json:"mirror,omitempty"` // then there are no Subjects
 	Sources []StreamSource `json:"sources,omitempty"`
 
+	// Bare is set for the copy of a stream that had no Subjects or no DuplicateWindow, as with sources. Updates give it no default for them.
+	Bare bool `json:"bare,omitempty"`
+
 	Client json.RawMessage `json:"client,omitempty"` // client settings that the engine stores but does not use
 }
 

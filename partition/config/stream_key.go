@@ -71,7 +71,7 @@ func streamTooLong(n int) error {
 
 func (s *Stream) check() error {
 	switch tokens, dot := strings.CutSuffix(s.Prefix, "."); {
-	case len(s.Subjects)+len(s.Origins()) == 0 || len(s.Subjects) > MaxSubjects:
+	case !s.binds() || len(s.Subjects) > MaxSubjects:
 		return fmt.Errorf("it has %d subjects, not 1 to %d", len(s.Subjects), MaxSubjects)
 	case s.Prefix != "" && (!dot || !nats.ValidSubject(tokens)):
 		return fmt.Errorf("prefix %q is not a subject followed by a dot", clip(s.Prefix))
@@ -97,10 +97,12 @@ func (s *Stream) check() error {
 	return cmp.Or(s.checkPublishing(), s.checkSources())
 }
 
+func (s *Stream) binds() bool { return s.Bare || len(s.Subjects)+len(s.Origins()) > 0 }
+
 // storedStream parses a value that was validated earlier; nil if it binds nothing.
 func storedStream(value string) *Stream {
 	s := new(Stream)
-	if json.Unmarshal([]byte(value), s) != nil || len(s.Subjects)+len(s.Origins()) == 0 {
+	if json.Unmarshal([]byte(value), s) != nil || !s.binds() {
 		return nil
 	}
 	return s

@@ -56,6 +56,9 @@ type Header struct {
 	Created  time.Time         `json:"created"`
 	OwnTopic bool              `json:"own_topic"`       // the topic was created for the stream
 	Topic    map[string]string `json:"topic,omitempty"` // its other settings
+
+	NoSubjects bool `json:"no_subjects,omitempty"`
+	NoWindow   bool `json:"no_duplicate_window,omitempty"`
 }
 
 // Consumer is a consumer with its progress.

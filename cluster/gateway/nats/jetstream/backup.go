@@ -215,7 +215,8 @@ func (b *backup) run(consumers []streamarchive.Consumer, end record.Offset) erro
 	}
 	h := streamarchive.Header{
 		Name: b.st.name, Prefix: b.st.prefix, Created: b.st.config.Created, OwnTopic: b.st.client.OwnTopic,
-		Topic: maps.Clone(b.st.topic.Config.Overrides),
+		Topic:      maps.Clone(b.st.topic.Config.Overrides),
+		NoSubjects: len(b.st.config.Subjects) == 0, NoWindow: b.st.config.DuplicateWindow == 0,
 	}
 	maps.DeleteFunc(h.Topic, func(key, _ string) bool { return key == config.KeyStream || config.IsLocal(key) })
 	due, err := b.readDue()

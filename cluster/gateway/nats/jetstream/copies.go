@@ -42,11 +42,13 @@ func wantedOfCopy(c js.StreamConfig) (*wanted, error) {
 	return w, w.settleCopy()
 }
 
-// settleCopy rejects a mirror and sources: a copy lacks their positions, so they would repeat or skip messages.
+// settleCopy rejects a mirror and sources: a copy lacks their positions, so they would repeat or skip messages. Subjects and a duplicate
+// window get no default: a stream with sources has none, and a window would drop their messages once they are added again.
 func (w *wanted) settleCopy() error {
 	if w.copies() {
 		return errInvalidConfig.withText("a stream is restored without its mirror and sources; give settings that lack them, with --config")
 	}
+	w.noSubjects, w.noWindow = true, true
 	return cmp.Or(checkStreamName(w.Name), w.settle())
 }
 
@@ -94,7 +96,7 @@ func settleCopied(c *js.ConsumerConfig, st *streamView) error {
 	if c.Replicas != 1 && c.Replicas != st.replicas() {
 		c.Replicas = 0
 	}
-	consumerDefaults(c, st.client.ConsumerLimits)
+	consumerDefaults(c, js.StreamConsumerLimits{}) // limits that the stream has got later did not apply to the original
 	if err := checkConsumer(c, st); err != nil {
 		return err
 	}

@@ -360,6 +360,10 @@ func (t *restore) create(h streamarchive.Header) error {
 	if h.Name != w.Name {
 		return fmt.Errorf("the archive is that of stream %.255q, and the settings are those of %s", h.Name, w.Name)
 	}
+	w.noSubjects, w.noWindow = h.NoSubjects, h.NoWindow // settings that omit what the original had get the defaults
+	if err := w.settle(); err != nil {
+		return err
+	}
 	var owner config.Owner
 	if p := t.r.who.Principal; p != nil {
 		owner = config.Owner{Name: p.Name, Host: p.Host, Life: p.Life, Super: p.Super}

@@ -132,6 +132,9 @@ func (w *wanted) settleFor(st *streamView) error {
 	if !st.client.OwnTopic && w.MaxAge == 0 {
 		w.MaxAge = st.maxAge()
 	}
+	if st.config.Bare {
+		w.noSubjects, w.noWindow = len(st.config.Subjects) == 0, st.config.DuplicateWindow == 0
+	}
 	return w.settle()
 }
 

@@ -37,6 +37,8 @@ type wanted struct {
 	Pedantic bool `json:"pedantic"` // reject settings that would be adjusted
 
 	copied []string // filters for the subjects that a mirror or sources bring, before the stream's own transform
+
+	noSubjects, noWindow bool // it is the copy of a stream that lacked them, and gets no default
 }
 
 // readWanted parses the settings that a request wants for the stream in its subject. An unknown field is rejected, because it may
@@ -67,7 +69,7 @@ func (w *wanted) settle() error {
 	if w.Replicas < 0 {
 		return errNegativeReplicas
 	}
-	if len(w.Subjects) == 0 && !w.copies() {
+	if len(w.Subjects) == 0 && !w.copies() && !w.noSubjects {
 		w.Subjects = []string{w.Name}
 	}
 	if why := cmp.Or(w.contradiction(), w.badMarkers(), w.badSubjects()); why != "" {
@@ -111,7 +113,7 @@ func (w *wanted) settleLimits() error {
 			return errPedantic.withText("pedantic mode: %s must be set to -1", l.name)
 		}
 	}
-	if w.Duplicates != 0 || w.copies() {
+	if w.Duplicates != 0 || w.copies() || w.noWindow {
 		return nil
 	}
 	w.Duplicates = defaultDuplicates

@@ -39,6 +39,7 @@ func (w *wanted) binding(o origin) *config.Stream {
 		DiscardNew: w.Discard == js.DiscardNew, DiscardNewPerSubject: w.DiscardNewPerSubject, DuplicateWindow: w.Duplicates,
 		Sealed: w.Sealed, DenyDelete: w.DenyDelete, DenyPurge: w.DenyPurge, AllowRollup: w.AllowRollup, AllowTTL: w.AllowMsgTTL,
 		MarkerTTL: w.SubjectDeleteMarkerTTL, Client: client,
+		Bare: !w.copies() && (len(w.Subjects) == 0 || w.Duplicates == 0),
 	})
 }
 
