@@ -40,8 +40,9 @@ type Streams interface {
 	CheckConsumer(of jsapi.StreamConfig, c jsapi.ConsumerConfig) error
 	// Consumers returns the durable consumers of a stream, by name.
 	Consumers(ctx context.Context, t Topic) (map[string]Consumer, error)
-	// CopyConsumer creates or changes a consumer, so that it delivers from an offset on. Errors: ErrGroupInUse, ErrNotMirrored.
-	CopyConsumer(ctx context.Context, t Topic, c jsapi.ConsumerConfig, next record.Offset) error
+	// CopyConsumer creates or changes a consumer, so that it delivers from an offset on, and before snapshotEnd only the last message of each
+	// subject. Errors: ErrGroupInUse, ErrNotMirrored.
+	CopyConsumer(ctx context.Context, t Topic, c jsapi.ConsumerConfig, next, snapshotEnd record.Offset) error
 	// DeleteConsumer deletes a consumer of a mirrored stream, if it exists. Error: ErrNotMirrored.
 	DeleteConsumer(ctx context.Context, t Topic, name string) error
 }
@@ -50,4 +51,5 @@ type Streams interface {
 type Consumer struct {
 	InUse     bool          // it has delivered records here, so it is no longer copied
 	Delivered record.Offset // after its newest delivery, or where it begins
+	Pending   int64         // messages that it has yet to deliver
 }

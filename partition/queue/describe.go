@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // MostOldest bounds Description.Oldest.
@@ -42,7 +44,7 @@ func (q *Queue) Describe(now time.Time, oldest int) Description {
 	if q.Shared() {
 		d.End = q.src.End()
 	}
-	if q.cfg.Transient && len(q.begin.Chosen) > 0 {
+	if len(q.begin.Chosen) > 0 {
 		d.SnapshotEnd = q.begin.From
 	}
 	switch {
@@ -54,6 +56,19 @@ func (q *Queue) Describe(now time.Time, oldest int) Description {
 		d.Detail = fmt.Sprintf("%d records are delayed, which is the limit; the queue looks no further until one is due", MostDelayed)
 	}
 	return d
+}
+
+// Chosen returns the first records before Description.SnapshotEnd that the queue has yet to reach.
+func (q *Queue) Chosen(limit int) (offsets []record.Offset) {
+	for _, offset := range q.chosenFrom(q.cursor) {
+		if len(offsets) >= limit {
+			break
+		}
+		if _, there := q.src.Get(offset); there {
+			offsets = append(offsets, offset)
+		}
+	}
+	return offsets
 }
 
 func (q *Queue) oldest(limit int) (list []Out) {

@@ -95,7 +95,7 @@ type Description struct {
 	End record.Offset `json:",omitempty"` // up to which Pending counts; only for a share group
 	// MemberBusy is the response to stream.DescribeShare's Isolate.
 	MemberBusy bool `json:",omitempty"`
-	// SnapshotEnd is the offset before which a transient queue delivers only the last record of each subject; 0 once it is past those.
+	// SnapshotEnd is the offset before which the queue delivers only some records, such as the last of each subject; 0 once it is past those.
 	SnapshotEnd record.Offset `json:",omitempty"`
 
 	Pin Pin `json:",omitzero"` // the stream fills it in

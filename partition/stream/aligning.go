@@ -166,7 +166,8 @@ func (c *Core) copyQueue(req ReqID, p PutQueue) error {
 		return nil
 	}
 	begin := c.beginOfCopy(p)
-	if s != nil && (len(begin.Chosen) > 0 || begin.From < s.q.Floor().Next || s.q.Config().CheckUpdate(p.Config) != nil) {
+	chooses := len(begin.Chosen) > 0 || s != nil && c.describeQueue(s, 0).SnapshotEnd > 0
+	if s != nil && (chooses || begin.From < s.q.Floor().Next || s.q.Config().CheckUpdate(p.Config) != nil) {
 		c.drop(s)
 		s = nil
 	}
@@ -191,6 +192,9 @@ func (c *Core) copyQueue(req ReqID, p PutQueue) error {
 // beginOfCopy also chooses the exhausted records after the first unfinished one: a queue can keep only what its cursor has passed.
 func (c *Core) beginOfCopy(p PutQueue) queue.Begin {
 	begin := queue.Begin{From: max(min(p.Copy.Next, c.index.End()), p.Config.StartOffset, 0)}
+	if end := min(p.SnapshotEnd, c.index.End()); begin.From < end {
+		return queue.Begin{From: end, Chosen: c.lastPerSubjectBetween(p.Config.Filters, begin.From, end)}
+	}
 	isGone := func(o record.Offset) bool { return o >= begin.From || !c.index.Has(o) }
 	if chosen := slices.DeleteFunc(slices.Clone(p.Copy.Unfinished), isGone); len(chosen) > 0 {
 		first := slices.Min(chosen)

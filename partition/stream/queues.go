@@ -211,6 +211,7 @@ func (c *Core) describeQueues(req ReqID, q DescribeQueues) error {
 		answer.Queues = append(answer.Queues, c.describeQueue(s, q.Oldest))
 		if q.Name != "" {
 			answer.Exhausted = s.q.Exhausted(min(q.Oldest, queue.MostOldest))
+			answer.Chosen = s.q.Chosen(min(q.Oldest, queue.MostOldest))
 		}
 	}
 	c.reply(req, answer)

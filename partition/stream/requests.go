@@ -164,8 +164,8 @@ type PutQueue struct {
 	Mode   PutMode
 	Spread bool // it continues a queue of another partition or term, despite a missing dead-letter topic or Settings.Shortage
 
-	// SnapshotEnd is that of the queue.Description of an earlier term. Of the records between its start and this offset, a new queue
-	// delivers only the last of each subject.
+	// SnapshotEnd is that of the queue.Description of an earlier term, or of the original of a Copy. Of the records between its start and
+	// this offset, a new queue delivers only the last of each subject.
 	SnapshotEnd record.Offset `json:",omitempty"`
 
 	Copy *Progress `json:",omitempty"` // instead of Mode, for the durable queue of a mirrored stream
@@ -235,6 +235,8 @@ type Queues struct {
 
 	// Exhausted has the first records that a named queue keeps after their last delivery, as many as DescribeQueues.Oldest.
 	Exhausted []record.Offset `json:",omitempty"`
+	// Chosen has as many of the records before its SnapshotEnd that it has yet to reach.
+	Chosen []record.Offset `json:",omitempty"`
 }
 
 // Take requests records from a queue, and responds with Taken as soon as there is one, or empty after Wait. Waiting takes are

@@ -23,10 +23,12 @@ type consumerCopies struct {
 	store func(context.Context, ...connect.Position) error
 	// marked has the consumers that the mirror has copied, with what it last wrote; "" if that is not known.
 	marked map[string]string
+	// snapshots has the results of findSnapshotEnd for some of them.
+	snapshots map[string]snapshot
 }
 
 func (c *streamCopy) consumerCopies(store func(context.Context, ...connect.Position) error) *consumerCopies {
-	all := &consumerCopies{streamCopy: c, store: store, marked: map[string]string{}}
+	all := &consumerCopies{streamCopy: c, store: store, marked: map[string]string{}, snapshots: map[string]snapshot{}}
 	for _, p := range c.copied[c.topic.Name] {
 		if p.Note == c.topic.ID.String() {
 			all.marked[p.Where[strings.LastIndexByte(p.Where, '/')+1:]] = ""
@@ -80,6 +82,7 @@ func (c *consumerCopies) copyAll(ctx context.Context) (r consumerReport, _ error
 	for _, p := range marks {
 		if name := p.Where[strings.LastIndexByte(p.Where, '/')+1:]; p.Gone {
 			delete(c.marked, name)
+			delete(c.snapshots, name)
 		} else {
 			c.marked[name] = ""
 		}
@@ -96,12 +99,15 @@ func (c *consumerCopies) copyOne(ctx context.Context, o originalConsumer, all ma
 	here, exists := all[o.Name]
 	written, isMarked := c.marked[o.Name]
 	subject, next := fmt.Sprintf("consumer %s of stream %s", o.Name, c.topic.Name), min(o.next(), c.end)
-	state, err := fmt.Sprint(next, string(o.RawConfig)), o.unreadable
+	if err := c.findSnapshotEnd(ctx, &o); err != nil {
+		return err
+	}
+	state, err := fmt.Sprint(next, c.skipsTo(&o), string(o.RawConfig)), o.unreadable
 	switch {
 	case here.InUse:
 		err = mirror.ErrGroupInUse
 	case err == nil && (!exists || written != state || here.Delivered < next):
-		err = c.target.Streams.CopyConsumer(ctx, c.topic, o.config, next)
+		err = c.target.Streams.CopyConsumer(ctx, c.topic, o.config, next, c.skipsTo(&o))
 	}
 	const remedy = "; to have it copied again, delete it here"
 	switch {

@@ -222,6 +222,7 @@ func (c *candidate) finish(ctx context.Context) error {
 		ofRemovals = stopped("the copy lacks the message with sequence %d, and perhaps others; to copy it anew, run `millstream topic delete %s`",
 			lacking[0]+1, c.topic.Name)
 	}
+	ofConsumers = errors.Join(ofConsumers, c.renewSnapshots(ctx, r.copied))
 	if dropped := c.original.droppedWarning(); dropped != "" {
 		c.warnings = append(c.warnings, "stream "+c.topic.Name+": "+dropped)
 	}

@@ -170,6 +170,8 @@ func unknownField(object []byte, into any) string {
 type originalConsumer struct {
 	Name        string             `json:"name"`
 	RawConfig   json.RawMessage    `json:"config"`
+	Created     time.Time          `json:"created"`
+	Pending     int64              `json:"num_pending"`
 	Delivered   jsapi.SequenceInfo `json:"delivered"`
 	AckFloor    jsapi.SequenceInfo `json:"ack_floor"`
 	AckPending  int                `json:"num_ack_pending"`
@@ -177,8 +179,9 @@ type originalConsumer struct {
 	Waiting     int                `json:"num_waiting"`
 	PushBound   bool               `json:"push_bound"`
 
-	config     jsapi.ConsumerConfig
-	unreadable error
+	config      jsapi.ConsumerConfig
+	unreadable  error
+	snapshotEnd record.Offset // see findSnapshotEnd
 }
 
 // next is the offset after the ack floor. Without a message in flight it is after the last delivery, since the floor of a consumer that has

@@ -41,13 +41,17 @@ func describeQueuesFromProto(p *peerv1.DescribeQueuesRequest, now time.Time) ofS
 }
 
 func queuesToProto(a stream.Queues, _ time.Time) *peerv1.DescribeQueuesResponse {
-	exhausted := mapped(a.Exhausted, func(o record.Offset) int64 { return int64(o) })
-	return &peerv1.DescribeQueuesResponse{Queues: mapped(a.Queues, queueToProto), Total: int64(a.Total), Exhausted: exhausted}
+	number := func(o record.Offset) int64 { return int64(o) }
+	return &peerv1.DescribeQueuesResponse{
+		Queues: mapped(a.Queues, queueToProto), Total: int64(a.Total), Exhausted: mapped(a.Exhausted, number), Chosen: mapped(a.Chosen, number),
+	}
 }
 
 func queuesFromProto(p *peerv1.DescribeQueuesResponse, _ time.Time) stream.Queues {
-	exhausted := mapped(p.Exhausted, func(o int64) record.Offset { return record.Offset(o) })
-	return stream.Queues{Queues: mapped(p.Queues, queueFromProto), Total: int(p.Total), Exhausted: exhausted}
+	offset := func(n int64) record.Offset { return record.Offset(n) }
+	return stream.Queues{
+		Queues: mapped(p.Queues, queueFromProto), Total: int(p.Total), Exhausted: mapped(p.Exhausted, offset), Chosen: mapped(p.Chosen, offset),
+	}
 }
 
 func queueToProto(d queue.Description) *peerv1.QueueDescription {

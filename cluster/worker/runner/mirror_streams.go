@@ -146,7 +146,7 @@ func (m mirrorStreams) Consumers(ctx context.Context, t mirror.Topic) (map[strin
 		skip += len(page.Queues)
 		last := len(page.Queues) == 0 || skip >= page.Total
 		for _, d := range slices.DeleteFunc(page.Queues, func(d queues.Description) bool { return d.Config.Transient }) {
-			all[d.Name] = mirror.Consumer{InUse: stream.InUse(d), Delivered: d.Delivered.Next}
+			all[d.Name] = mirror.Consumer{InUse: stream.InUse(d), Delivered: d.Delivered.Next, Pending: d.Pending}
 		}
 		if last {
 			return all, nil
@@ -155,7 +155,7 @@ func (m mirrorStreams) Consumers(ctx context.Context, t mirror.Topic) (map[strin
 }
 
 // CopyConsumer implements mirror.Streams.
-func (m mirrorStreams) CopyConsumer(ctx context.Context, t mirror.Topic, c jsapi.ConsumerConfig, next record.Offset) error {
+func (m mirrorStreams) CopyConsumer(ctx context.Context, t mirror.Topic, c jsapi.ConsumerConfig, next, snapshotEnd record.Offset) error {
 	is, err := mirrorLogs(m).mirrored(t.Name, t.ID, ReadTopic)
 	if err != nil {
 		return err
@@ -164,7 +164,8 @@ func (m mirrorStreams) CopyConsumer(ctx context.Context, t mirror.Topic, c jsapi
 	if err != nil {
 		return err
 	}
-	put, err := askStream(ctx, m, t, ReadTopic, m.Port.PutQueue, stream.PutQueue{Name: c.Name, Config: q, Copy: &stream.Progress{Next: next}})
+	copied := stream.PutQueue{Name: c.Name, Config: q, SnapshotEnd: snapshotEnd, Copy: &stream.Progress{Next: next}}
+	put, err := askStream(ctx, m, t, ReadTopic, m.Port.PutQueue, copied)
 	switch {
 	case err != nil || put.Objection == stream.NoObjection:
 		return err

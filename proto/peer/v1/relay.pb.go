@@ -2167,6 +2167,7 @@ type DescribeQueuesResponse struct {
 	Queues        []*QueueDescription    `protobuf:"bytes,1,rep,name=queues" json:"queues,omitempty"`
 	Total         int64                  `protobuf:"varint,2,opt,name=total" json:"total,omitempty"`
 	Exhausted     []int64                `protobuf:"varint,3,rep,packed,name=exhausted" json:"exhausted,omitempty"`
+	Chosen        []int64                `protobuf:"varint,4,rep,packed,name=chosen" json:"chosen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2218,6 +2219,13 @@ func (x *DescribeQueuesResponse) GetTotal() int64 {
 func (x *DescribeQueuesResponse) GetExhausted() []int64 {
 	if x != nil {
 		return x.Exhausted
+	}
+	return nil
+}
+
+func (x *DescribeQueuesResponse) GetChosen() []int64 {
+	if x != nil {
+		return x.Chosen
 	}
 	return nil
 }
@@ -4062,11 +4070,12 @@ const file_proto_peer_v1_relay_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\x03R\x04skip\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12\x16\n" +
-	"\x06oldest\x18\x05 \x01(\x03R\x06oldest\"\x8a\x01\n" +
+	"\x06oldest\x18\x05 \x01(\x03R\x06oldest\"\xa2\x01\n" +
 	"\x16DescribeQueuesResponse\x12<\n" +
 	"\x06queues\x18\x01 \x03(\v2$.millstream.peer.v1.QueueDescriptionR\x06queues\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x03R\x05total\x12\x1c\n" +
-	"\texhausted\x18\x03 \x03(\x03R\texhausted\"\xc3\b\n" +
+	"\texhausted\x18\x03 \x03(\x03R\texhausted\x12\x16\n" +
+	"\x06chosen\x18\x04 \x03(\x03R\x06chosen\"\xc3\b\n" +
 	"\x10QueueDescription\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06config\x18\x02 \x01(\v2\x1f.millstream.peer.v1.QueueConfigR\x06config\x125\n" +

@@ -152,10 +152,11 @@ func (b *backup) readConsumers() (all []streamarchive.Consumer, _ error) {
 	return all, nil
 }
 
-// readProgress lists what is unacknowledged if that is less than limit, so that nothing else is delivered again.
+// readProgress lists what is unacknowledged if that is less than limit, so that nothing else is delivered again. That includes what is left
+// of the last messages of each subject, with which a consumer may begin.
 func (b *backup) readProgress(d *queue.Description, limit int) (streamarchive.Consumer, error) {
 	c := streamarchive.Consumer{Config: consumerOf(b.st, d).config(), Next: d.Floor.Next}
-	if d.Floor.Next >= d.Delivered.Next && d.GivenUp == 0 {
+	if d.Floor.Next >= d.Delivered.Next && d.GivenUp == 0 && d.SnapshotEnd == 0 {
 		return c, nil
 	}
 	limit = max(limit, 1) // to see whether there is anything to list
@@ -164,14 +165,15 @@ func (b *backup) readProgress(d *queue.Description, limit int) (streamarchive.Co
 		return c, err
 	}
 	d = &one.Queues[0]
-	if c.Next, c.Exhausted = d.Floor.Next, one.Exhausted; max(len(d.Oldest), len(one.Exhausted)) >= limit {
+	if c.Next, c.Exhausted = d.Floor.Next, one.Exhausted; max(len(d.Oldest)+len(one.Chosen), len(one.Exhausted)) >= limit {
 		b.unlisted[d.Name] = c.Next
 		return c, nil
 	}
-	c.Next = max(d.Floor.Next, d.Delivered.Next)
+	c.Next = max(d.Floor.Next, d.Delivered.Next, d.SnapshotEnd)
 	for _, o := range d.Oldest {
 		c.Unfinished = append(c.Unfinished, o.Offset)
 	}
+	c.Unfinished = append(c.Unfinished, one.Chosen...)
 	return c, nil
 }
 
