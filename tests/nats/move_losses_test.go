@@ -138,3 +138,24 @@ func TestMoveFiredSchedules(t *testing.T) {
 		m.here.run("stream", "restore", dir)
 	}
 }
+
+// Goal: what a consumer has taken from the copy of a work queue is reported, with a remedy that works. Method: it acknowledges two of six
+// messages, and is then deleted.
+func TestMoveAfterTrialOnWorkQueue(t *testing.T) {
+	m := newMove(t, 1)
+	m.there.newStream(jetstream.StreamConfig{Name: "q", Retention: jetstream.WorkQueuePolicy})
+	m.there.durable("q", jetstream.ConsumerConfig{Durable: "c"})
+	m.there.sendMany("q.a", 6)
+	m.says(0, m.add(""))
+	m.says(0, "mirror status old --wait 2m")
+	m.here.take("q", "c", 2)
+	m.awaitStatus("run `millstream topic delete q` to copy both anew", "the copy lacks the message with sequence 1")
+	m.says(1, "mirror verify old", "sequence 1 differs or is missing", "sequence 2 differs or is missing")
+	m.says(1, "mirror promote old", "millstream topic delete q")
+	m.here.ok(m.here.js.DeleteConsumer(t.Context(), "q", "c"))
+	m.says(1, "mirror verify old", "sequence 1 differs or is missing")
+	m.here.ok(m.here.js.DeleteStream(t.Context(), "q"))
+	m.awaitCopy("q")
+	m.says(0, "mirror promote old")
+	m.here.equal("the messages", m.here.take("q", "c", 6), []uint64{1, 2, 3, 4, 5, 6})
+}

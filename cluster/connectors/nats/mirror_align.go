@@ -129,17 +129,24 @@ func (c *streamCopy) keep(ctx context.Context, whole stream.Span, kept []stream.
 	return nil
 }
 
+// alignAll is align that also looks for a message that only the original has. lacks is the stop for that, or nil.
+func (c *streamCopy) alignAll(ctx context.Context) (complete bool, lacks, _ error) {
+	complete, err := c.align(ctx, func(offsets []record.Offset) error {
+		if lacks != nil {
+			return nil
+		}
+		left, err := c.unexplained(ctx, offsets, 1)
+		if len(left) > 0 {
+			lacks = stopped("the copy lacks the message with sequence %d, and perhaps others; to copy it anew, run `millstream topic delete %s`",
+				left[0]+1, c.topic.Name)
+		}
+		return err
+	})
+	return complete, lacks, err
+}
+
 // unexplained returns those of some offsets that the original still has, although the copy had no reason to remove them. It stops at limit.
 func (c *streamCopy) unexplained(ctx context.Context, offsets []record.Offset, limit int) (left []record.Offset, _ error) {
-	if c.original.config.Retention == jsapi.WorkQueuePolicy {
-		consumers, err := c.target.Streams.Consumers(ctx, c.topic)
-		if err != nil {
-			return nil, err
-		}
-		for _, here := range consumers {
-			offsets = slices.DeleteFunc(slices.Clone(offsets), func(o record.Offset) bool { return here.InUse && o < here.Delivered })
-		}
-	}
 	err := c.pager.each(ctx, offsets, func(m *message) bool {
 		if !expires(m, &c.original.config, c.task.Now().Add(expirySlack)) {
 			left = append(left, m.offset())

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
+	"github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -109,7 +110,11 @@ func (c *consumerCopies) copyOne(ctx context.Context, o originalConsumer, all ma
 	case err == nil && (!exists || written != state || here.Delivered < next):
 		err = c.target.Streams.CopyConsumer(ctx, c.topic, o.config, next, c.skipsTo(&o))
 	}
-	const remedy = "; to have it copied again, delete it here"
+	remedy := "; to have it copied again, delete it here"
+	if c.original.config.Retention == jsapi.WorkQueuePolicy {
+		remedy = "; what it acknowledges is removed from the copy, so stop its clients and run `millstream topic delete " + c.topic.Name +
+			"` to copy both anew"
+	}
 	switch {
 	case err == nil:
 		c.marked[o.Name], r.copied = state, append(r.copied, o)

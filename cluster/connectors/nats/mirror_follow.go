@@ -357,7 +357,7 @@ func (f *follower) refresh(ctx context.Context) error {
 	c, s := f.copy, &f.now
 	r, err := f.consumers.copyAll(ctx)
 	s.warnings, s.consumers, s.settled = slices.Concat(r.failures, r.warnings), len(r.copied), true
-	if err = errors.Join(err, f.alignIfDue(ctx)); err != nil {
+	if err = errors.Join(err, f.alignIfDue(ctx), f.warnOfTaken(ctx)); err != nil {
 		s.warnings = append(s.warnings, fmt.Sprintf("the consumers or deletions of stream %s are not up to date: %v", f.name, err))
 		c.proven = record.TopicID{}
 	}
@@ -406,6 +406,23 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	f.readTo, err = c.keepRead(ctx, f.readTo, nil, func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) })
 	if f.readTo == c.end {
 		f.readTo = 0
+	}
+	return err
+}
+
+// warnOfTaken finds messages that a consumer here has taken from a work queue, also if that consumer is gone.
+func (f *follower) warnOfTaken(ctx context.Context) error {
+	c := f.copy
+	if c.original.config.Retention != jsapi.WorkQueuePolicy || c.original.State.NumDeleted > maxListedDeletions {
+		return nil
+	}
+	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
+	if err != nil || count+int64(c.original.end()-c.end) >= int64(c.original.State.Msgs) {
+		return err
+	}
+	_, lacks, err := c.alignAll(ctx)
+	if lacks != nil {
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: %v", f.name, lacks))
 	}
 	return err
 }

@@ -207,20 +207,13 @@ func (c *candidate) finish(ctx context.Context) error {
 	if c.original.config.Retention == jsapi.InterestPolicy {
 		c.warnings = append(c.warnings, exhaustionWarnings(c.topic.Name, r.copied)...)
 	}
-	var lacking []record.Offset
-	complete, ofRemovals := c.align(ctx, func(offsets []record.Offset) (err error) {
-		if len(lacking) == 0 {
-			lacking, err = c.unexplained(ctx, offsets, 1)
-		}
-		return err
-	})
+	complete, lacks, ofRemovals := c.alignAll(ctx)
 	switch {
 	case ofRemovals != nil:
 	case !complete:
 		ofRemovals = fmt.Errorf("it has messages after sequence %d at the source, so its deletions are not compared", compared)
-	case len(lacking) > 0:
-		ofRemovals = stopped("the copy lacks the message with sequence %d, and perhaps others; to copy it anew, run `millstream topic delete %s`",
-			lacking[0]+1, c.topic.Name)
+	default:
+		ofRemovals = lacks
 	}
 	ofConsumers = errors.Join(ofConsumers, c.renewSnapshots(ctx, r.copied))
 	if dropped := c.original.droppedWarning(); dropped != "" {
