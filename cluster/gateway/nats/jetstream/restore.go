@@ -261,7 +261,11 @@ func (t *restore) run() (respond func()) {
 		return func() { t.fail(errorOf(err, errRestore)) }
 	}
 	for _, note := range t.notes {
-		s.consumers.changed(note)
+		if note.Subject != "" {
+			s.consumers.changed(note)
+		} else {
+			s.consumers.learn(note, true) // a pump may be left of a deleted stream with this name
+		}
 	}
 	s.adviseOfStream(streamCreated, t.st)
 	info, err := s.describe(t.r, t.st)
@@ -438,7 +442,7 @@ func (t *restore) copyConsumer(saved *streamarchive.Consumer) error {
 	if err == nil && done.Objection != stream.NoObjection {
 		err = fmt.Errorf("consumer %s: %s", c.Name, done.Why)
 	}
-	if err == nil && c.DeliverSubject != "" {
+	if err == nil {
 		t.notes = append(t.notes, consumerOf(t.st, &done.Queue).note())
 	}
 	return err
