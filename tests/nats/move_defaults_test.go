@@ -62,6 +62,8 @@ func TestMoveAddsNoDefaults(t *testing.T) {
 		c.Sources = nil
 		r.restoreWith(c)
 	}
+	c := r.update("all", func(c *jetstream.StreamConfig) { c.Subjects = []string{"all.>"} })
+	r.equal("the window that comes with subjects", c.Duplicates, 2*time.Minute)
 	r.restoreWith(jetstream.StreamConfig{Name: "us", Subjects: []string{"us.>"}})
 	r.equal("a window that the settings omit", r.named("us").CachedInfo().Config.Duplicates, 2*time.Minute)
 }

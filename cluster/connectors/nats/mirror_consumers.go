@@ -103,11 +103,15 @@ func (c *consumerCopies) copyOne(ctx context.Context, o originalConsumer, all ma
 	if err := c.findSnapshotEnd(ctx, &o); err != nil {
 		return err
 	}
-	state, err := fmt.Sprint(next, c.skipsTo(&o), string(o.RawConfig)), o.unreadable
+	floor := next
+	if c.skipsTo(&o) > 0 { // choosing its messages reads them all, so it follows its original only at the promotion, or after removals
+		floor = 0
+	}
+	state, err := fmt.Sprint(floor, c.skipsTo(&o), string(o.RawConfig)), o.unreadable
 	switch {
 	case here.InUse:
 		err = mirror.ErrGroupInUse
-	case err == nil && (!exists || written != state || here.Delivered < next):
+	case err == nil && (!exists || written != state || here.Delivered < floor):
 		err = c.target.Streams.CopyConsumer(ctx, c.topic, o.config, next, c.skipsTo(&o))
 	}
 	remedy := "; to have it copied again, delete it here"

@@ -58,6 +58,8 @@ type follower struct {
 	promoted   bool
 
 	refreshAt, alignAt time.Time
+	takenAt            time.Time     // of the next search by warnOfTaken
+	taken              error         // what the last has found
 	shortSince         time.Time     // of a source that ends before the copy
 	trimmed            record.Offset // the log start, as far as this attempt has moved it
 	readTo             record.Offset // where the reading for removals goes on; 0 if none has begun
@@ -355,9 +357,10 @@ func (f *follower) measure() {
 // refresh copies the consumers and the removals, and stores a checkpoint. Only a failure of the last keeps messages from being copied.
 func (f *follower) refresh(ctx context.Context) error {
 	c, s := f.copy, &f.now
+	unaligned := f.alignIfDue(ctx)
 	r, err := f.consumers.copyAll(ctx)
 	s.warnings, s.consumers, s.settled = slices.Concat(r.failures, r.warnings), len(r.copied), true
-	if err = errors.Join(err, f.alignIfDue(ctx), f.warnOfTaken(ctx)); err != nil {
+	if err = errors.Join(err, unaligned, f.warnOfTaken(ctx)); err != nil {
 		s.warnings = append(s.warnings, fmt.Sprintf("the consumers or deletions of stream %s are not up to date: %v", f.name, err))
 		c.proven = record.TopicID{}
 	}
@@ -390,6 +393,7 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 		return err
 	}
 	defer func() { f.alignAt = began.Add(alignShare * f.task.Now().Sub(began)) }()
+	f.consumers.outdateSnapshots()
 	first := min(c.original.first(), c.end)
 	complete, err := c.align(ctx, nil)
 	if err != nil || c.bucketLags() {
@@ -420,9 +424,12 @@ func (f *follower) warnOfTaken(ctx context.Context) error {
 	if err != nil || count+int64(c.original.end()-c.end) >= int64(c.original.State.Msgs) {
 		return err
 	}
-	_, lacks, err := c.alignAll(ctx)
-	if lacks != nil {
-		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: %v", f.name, lacks))
+	if began := f.task.Now(); !began.Before(f.takenAt) {
+		_, f.taken, err = c.alignAll(ctx)
+		f.takenAt = began.Add(alignShare * f.task.Now().Sub(began))
+	}
+	if f.taken != nil {
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: %v", f.name, f.taken))
 	}
 	return err
 }

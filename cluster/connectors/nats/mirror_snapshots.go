@@ -79,10 +79,21 @@ func (c *candidate) renewSnapshots(ctx context.Context, copied []originalConsume
 	}
 	here, err := c.target.Streams.Consumers(ctx, c.topic)
 	for _, o := range copied {
-		if n := here[o.Name].Pending; err == nil && o.config.DeliverPolicy == jsapi.DeliverLastPerSubjectPolicy && n != o.Pending {
+		// Unacknowledged messages are pending here, and not at the source.
+		compares := o.config.DeliverPolicy == jsapi.DeliverLastPerSubjectPolicy && o.AckPending == 0
+		if n := here[o.Name].Pending; err == nil && compares && n != o.Pending {
 			c.warnings = append(c.warnings, fmt.Sprintf("consumer %s of stream %s has %d pending messages here and %d at the source, so it may "+
 				"deliver other superseded ones than there", o.Name, c.topic.Name, n, o.Pending))
 		}
 	}
 	return err
+}
+
+// outdateSnapshots has them chosen anew, since a removed message supersedes none.
+func (c *consumerCopies) outdateSnapshots() {
+	for name := range c.snapshots {
+		if _, isMarked := c.marked[name]; isMarked {
+			c.marked[name] = ""
+		}
+	}
 }

@@ -108,6 +108,7 @@ func (s *Set) ServeNATS(c NATSConfig) error {
 		Logger: s.c.Logger, Now: s.c.Now, Unstored: s.c.Metrics.Unstored, Quotas: o.Security.Quotas,
 		Requests: budget.Requests, Responses: budget.Responses, Ahead: c.Ahead, Events: c.Events,
 		KnowConsumerFeatures: func() error { return meta.KnowConsumerFeatures(c.Table()) },
+		KnowPublishing:       func() error { return meta.KnowPublishing(c.Table()) },
 		Restores:             c.restores(s.c.Protection.Note),
 	}
 	if o.Security.Authenticator != nil {

@@ -69,7 +69,10 @@ func (cs *consumers) create(r *request, path string, durable bool) (*js.Consumer
 	if err := checkConsumer(c, st); err != nil {
 		return nil, err
 	}
-	if err := cs.s.knowConsumerFeatures(); err != nil && c.PriorityPolicy != js.PriorityPolicyNone {
+	overlaps := func() bool {
+		return len(c.FilterSubjects) <= queue.MaxFilters && queue.Config{Filters: c.FilterSubjects}.FiltersOverlap()
+	}
+	if err := cs.s.knowConsumerFeatures(); err != nil && (c.PriorityPolicy != js.PriorityPolicyNone || overlaps()) {
 		return nil, errorOf(err, errConsumerCreate)
 	}
 	if c.DeliverSubject != "" && !cs.roomForPush(consumerKey{st.name, c.Name}) {

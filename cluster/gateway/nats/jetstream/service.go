@@ -48,8 +48,8 @@ type Options struct {
 
 	// Events is the source of the advisories about consumers. May be nil.
 	Events Events
-	// KnowConsumerFeatures is the function of package meta on the newest metadata. Nil: every node knows them.
-	KnowConsumerFeatures func() error
+	// These are the functions of package meta on the newest metadata. Nil: every node knows the features.
+	KnowConsumerFeatures, KnowPublishing func() error
 
 	Restores *Restores // nil: streams cannot be restored
 }
@@ -97,6 +97,7 @@ type Service struct {
 	transfers sync.Map // by a transfer's id, by transferSlot, and by restoring
 
 	knowConsumerFeatures func() error
+	knowPublishing       func() error   // may be nil
 	captures             chan *advisory // waiting for a stream that stores them
 	uncaptured           atomic.Int64   // advisories that did not fit there, and are not logged yet
 
@@ -128,7 +129,8 @@ func New(port Port, sender router.Sender, o Options) *Service {
 		port: port, sender: sender, log: o.Logger, now: o.Now, ahead: o.Ahead, unstored: o.Unstored,
 		guarded: o.Unguarded != nil, unguarded: o.Unguarded, allows: o.Allows, quotas: o.Quotas,
 		bytes: budget.New(maxBytesInFlight), requests: budget.New(maxRequests), closing: make(chan struct{}),
-		publishes: o.Requests, responses: o.Responses, staging: budget.NewPool(fitted(o.Requests, 2, maxStagedBytes)),
+		knowPublishing: o.KnowPublishing,
+		publishes:      o.Requests, responses: o.Responses, staging: budget.NewPool(fitted(o.Requests, 2, maxStagedBytes)),
 		gets: budget.New(fitted(o.Responses, nats.MaxPayloadBytes, maxRequests)), maxPulls: fitted(o.Requests, pullBytes, maxPulls),
 	}
 	if !s.guarded {

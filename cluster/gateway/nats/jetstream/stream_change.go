@@ -74,7 +74,7 @@ func (s *Service) createTopic(r *request, w *wanted) error {
 	if err := cmp.Or(checkStreamName(w.Name), w.settle()); err != nil {
 		return err
 	}
-	if err := s.checkReplicas(r, w); err != nil {
+	if err := cmp.Or(s.checkReplicas(r, w), s.checkKnown(w)); err != nil {
 		return err
 	}
 	o := origin{prefix: w.prefix(), created: s.wall().UTC(), ownTopic: true}
@@ -132,7 +132,7 @@ func (w *wanted) settleFor(st *streamView) error {
 	if !st.client.OwnTopic && w.MaxAge == 0 {
 		w.MaxAge = st.maxAge()
 	}
-	if st.config.Bare {
+	if st.config.Bare && (len(w.Subjects) == 0 || slices.Equal(w.Subjects, st.config.Subjects)) { // new subjects come with the defaults
 		w.noSubjects, w.noWindow = len(st.config.Subjects) == 0, st.config.DuplicateWindow == 0
 	}
 	return w.settle()
@@ -181,7 +181,7 @@ func (s *Service) change(r *request, w *wanted, st *streamView) (*js.StreamInfo,
 // checkChange rejects what the topic cannot do, and a binding that would remove records, since the client may believe that the
 // stream is new.
 func (s *Service) checkChange(r *request, w *wanted, st *streamView) error {
-	if err := cmp.Or(s.checkReplicas(r, w), w.checkFirstSequence(st)); err != nil {
+	if err := cmp.Or(s.checkReplicas(r, w), w.checkFirstSequence(st), s.checkKnown(w)); err != nil {
 		return err
 	}
 	shorter := w.MaxAge > 0 && (st.maxAge() == 0 || w.MaxAge < st.maxAge())
@@ -260,4 +260,15 @@ func changeError(err error, otherwise *apiError) *apiError {
 		otherwise = errNoPeers
 	}
 	return errorOf(err, otherwise)
+}
+
+// checkKnown rejects settings that some node does not know. The controller does too, but one of 0.3.0 cannot say why.
+func (s *Service) checkKnown(w *wanted) error {
+	if s.knowPublishing == nil || !w.binding(origin{}).NeedsPublishing() {
+		return nil
+	}
+	if err := s.knowPublishing(); err != nil {
+		return errInvalidConfig.withText("%v", err)
+	}
+	return nil
 }
