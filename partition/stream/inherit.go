@@ -105,7 +105,8 @@ func (c *Core) inherit(f *feed, last foundCopy) {
 			twice = ". Some of those may be copied twice, since this stream has removed later messages"
 		}
 		c.notify(f.position, "this stream had copies of stream %s already, so only its messages after sequence %d are copied%s. If message %d "+
-			"here is no such copy, give the source another filter, and it copies all messages again", source.Name, last.sequence, twice, last.at)
+			"here is no such copy, give the source another filter, which copies all messages, also those that are here",
+			source.Name, last.sequence, twice, last.at)
 	case removed && mayBeOld:
 		c.notify(f.position, "this stream has come without a position in stream %s, and has removed messages. Any copies among those may be "+
 			"copied twice; raise opt_start_seq to skip them", source.Name)

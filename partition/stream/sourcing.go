@@ -194,17 +194,22 @@ func (c *Core) buildFeeds() {
 	c.retire()
 }
 
-// noteRepeats reports if the first record that an added source reads was copied by a removed one, which read through another queue.
-func (c *Core) noteRepeats(f *feed, first record.Offset) {
+// compareWithReplaced reports if an added source does not begin where a removed one has ended, which read through another queue.
+func (c *Core) compareWithReplaced(f *feed, a Tailed) {
+	a.Unread()
+	first, replaces := a.Next, false
 	var copied record.Offset
 	for _, p := range c.positions.byID {
 		if !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue {
-			copied = max(copied, p.Next)
+			copied, replaces = max(copied, p.Next), true
 		}
 	}
 	if f.Replace = false; first < copied {
 		c.notify(f.position, "stream %s is read through another consumer than before, or through none: messages from sequence %d to %d may "+
 			"be copied twice", f.source.Name, sequence(first), copied)
+	} else if replaces && first > copied {
+		c.notify(f.position, "stream %s is read through another consumer than before, or through none: any messages from sequence %d to %d "+
+			"are not copied", f.source.Name, sequence(copied), first)
 	}
 	c.positions.touch(f.position)
 }
@@ -346,6 +351,9 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
 		f.Missed, f.MissedAt = f.Missed+a.Missed, c.wall.UTC()
 		c.positions.touch(f.position)
 	}
+	if f.Replace && c.sourcing.built { // so the sources that it replaces are retired
+		c.compareWithReplaced(f, a)
+	}
 	if a.Seen.Term != f.Seen.Term { // nothing is copied from a term that the next incarnation would not know
 		f.savedAt = c.positions.demandSave(f.position)
 		a.Unread()
@@ -363,9 +371,6 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
 			f.refusal, f.again, f.logged, f.slowed = nil, retry{}, "", false
 		}
 		return
-	}
-	if f.Replace {
-		c.noteRepeats(f, a.Records[0].Offset)
 	}
 	c.moveTo(f.position, a.Records[0].Offset, false)
 	r.Tailed, r.read, c.sourcing.round = a, true, r

@@ -249,10 +249,10 @@ func TestSparseMirrorWaitsForMemory(t *testing.T) {
 	s.reports(t, "")
 }
 
-// Goal: a source that gets a consumer reports the messages that it repeats, and only those. Method: the consumer starts at the first
-// message, or after those that are copied, while the stream is not running. Then the source loses it again.
+// Goal: a source that gets a consumer reports the messages that it repeats or skips. Method: the consumer starts at the first
+// message, after those that are copied, or later, while the stream is not running. Then the source loses it again.
 func TestSourceWithNewConsumer(t *testing.T) {
-	for start, report := range map[record.Offset]string{0: "from sequence 1 to 3 may be copied twice", 3: ""} {
+	for start, report := range map[record.Offset]string{0: "1 to 3 may be copied twice", 3: "", 4: "4 to 4 are not copied"} {
 		s := caughtUp(sourceOfA)
 		origin := s.origins["a"]
 		origin.produce("k", false)
@@ -266,4 +266,19 @@ func TestSourceWithNewConsumer(t *testing.T) {
 		s.pass(3 * time.Second)
 		s.reports(t, "from sequence 4 to 4 may be copied twice")
 	}
+}
+
+// Goal: a source with a consumer reports what a purge has taken, as one without does. Method: it waits at a full stream meanwhile.
+func TestPurgePassesSourceWithConsumer(t *testing.T) {
+	rules := config.Stream{MaxRecords: 1, DiscardNew: true, Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}
+	s := newCopyingRun(1, &rules)
+	origin := s.origins["a"]
+	origin.ask(PutQueue{Name: "q"})
+	for range 3 {
+		origin.produce("k", false)
+	}
+	s.pass(3 * time.Second)
+	origin.ask(Purge{})
+	s.pass(time.Minute)
+	s.reports(t, "has removed up to 2 messages")
 }

@@ -95,7 +95,11 @@ type tail struct {
 	slot   *slot         // of Queue
 	next   record.Offset // it has no record before
 	missed int64
-	timer  timer
+
+	// byQueue says that only the queue knows what it has missed: the stream's start also passes records that other queues have finished.
+	byQueue bool
+
+	timer timer
 }
 
 func (c *Core) onTail(w *waiter, q Tail) (err error) {
@@ -105,7 +109,7 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	} else if c.retaining() {
 		err = fault.New(fault.InvalidConfig, "stream %s has %s retention, so it is copied only through a consumer", c.settings.Name,
 			c.rules().Retention).WithHint("create a durable push consumer with the ack policy flow_control that starts at sequence %d, and "+
-			"name it in the source; a mirror must be created again, with a consumer of all messages", sequence(t.next))
+			"name it in the source; for a mirror, keep this one for its messages, and create another with the consumer", sequence(t.next))
 	} else {
 		t.filter, err = filterOf(q.Filters...)
 	}
@@ -145,17 +149,25 @@ func (c *Core) tailQueue(t *tail) error {
 			c.release([]record.Offset{e.Offset})
 		}
 	}
+	t.byQueue = c.retaining() && len(cfg.Filters) > 0
+	c.skipMissed(t)
 	t.next = max(t.next, s.q.Floor().Next)
 	return nil
 }
 
-// advanceTail moves a Tail to its next record, and reports whether it has one.
-func (c *Core) advanceTail(t *tail) bool {
+// skipMissed moves a Tail past the offsets that the start of the stream has passed, and counts them.
+func (c *Core) skipMissed(t *tail) {
 	start := c.index.First()
 	if c.settings.Limits.MaxPerSubject > 0 { // a record that a newer one has replaced is not missed
 		start = min(start, c.index.EvictedEnd())
 	}
 	t.missed += int64(max(start-max(t.next, neverWrittenBefore(c.rules()), c.settings.FirstCopied), 0))
+	t.next = max(t.next, start)
+}
+
+// advanceTail moves a Tail to its next record, and reports whether it has one.
+func (c *Core) advanceTail(t *tail) bool {
+	c.skipMissed(t)
 	if !t.Time.IsZero() {
 		t.next = max(t.next, c.index.FirstAt(t.Time))
 	}
@@ -207,7 +219,7 @@ func (c *Core) endTail(t *tail) {
 
 func (c *Core) answerTail(t *tail) {
 	a := Tailed{Prefix: c.settings.Prefix, Next: min(t.next, c.index.End()), End: c.index.End(), Missed: t.missed}
-	if t.slot != nil {
+	if t.byQueue {
 		a.Missed, a.QueueMissed = 0, t.slot.q.Missed().Records
 	}
 	for size := 0; len(a.Offsets) < min(t.Limit, tailRecords) && size < TailBytes; {

@@ -29,13 +29,6 @@ type clients struct {
 
 // compareConsumers runs each scenario on nats-server and on Millstream, alone and as a cluster. A scenario has the stream of its name.
 func compareConsumers(t *testing.T, scenarios map[string]func(clients)) {
-	startNodes := func(t *testing.T, n int) []string {
-		m := newNodes(t, n)
-		if err := m.found(); err != nil {
-			t.Fatal(err)
-		}
-		return m.addresses
-	}
 	for system, start := range map[string]func(*testing.T, int) []string{"nats-server": startNATSServers, "millstream": startNodes} {
 		for _, n := range []int{1, 3} {
 			t.Run(system+"-"+strconv.Itoa(n), func(t *testing.T) {
@@ -160,4 +153,12 @@ func (r *reader) run(args ...string) string {
 		r.Fatalf("nats %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 	return string(out)
+}
+
+func startNodes(t *testing.T, n int) []string {
+	m := newNodes(t, n)
+	if err := m.found(); err != nil {
+		t.Fatal(err)
+	}
+	return m.addresses
 }

@@ -148,3 +148,16 @@ func TestCopyingHasLimits(t *testing.T) {
 	c.awaitStream("o", "is empty", func(i *jetstream.StreamInfo) bool { return i.State.Msgs == 0 })
 	c.says("t", "")
 }
+
+// Goal: an origin keeps its retention while a source without a consumer reads it. Method: the change with that source, and without.
+func TestSourceKeepsRetention(t *testing.T) {
+	c := newClients(t, startNodes(t, 1), "o")
+	c.createStream(settings{Name: "copy", Sources: []*jetstream.StreamSource{{Name: "o"}}})
+	interest := settings{Name: "o", Subjects: []string{"o.>"}, Retention: jetstream.InterestPolicy}
+	if _, err := c.js.UpdateStream(t.Context(), interest); err == nil || !strings.Contains(err.Error(), "without a consumer") {
+		t.Errorf("with the source: %v", err)
+	}
+	c.ok(c.js.DeleteStream(t.Context(), "copy"))
+	_, err := c.js.UpdateStream(t.Context(), interest)
+	c.ok(err)
+}

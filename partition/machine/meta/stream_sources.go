@@ -49,11 +49,31 @@ func checkSources(t *placement.Table, topic string, before, after *config.Stream
 		return fault.New(fault.InvalidConfig, "topic %s exists, so its mirror can only be kept or removed", topic).
 			WithHint("a mirror keeps the sequences of its origin: create another stream for it")
 	}
+	if err := checkRetaining(t, topic, before, after); err != nil {
+		return err
+	}
 	for _, source := range after.Origins() {
 		walk := cycleSearch{table: t, topic: topic, filter: source.Filter, seen: map[cycleStep]bool{}}
 		if walk.returns(after, source, true, false) {
 			return fault.New(fault.InvalidConfig, "detected cycle: topic %s would copy its own messages through stream %s", topic, source.Name).
 				WithHint("give the sources on the cycle filters that do not overlap, and no transforms")
+		}
+	}
+	return nil
+}
+
+// checkRetaining rejects a change of retention after which a stream would remove messages that a mirror or a source has yet to copy. It
+// does not name that stream, which the caller may not be allowed to know.
+func checkRetaining(t *placement.Table, topic string, before, after *config.Stream) error {
+	retains := func(s *config.Stream) bool { return s != nil && s.Retention != config.RetainToLimits }
+	if t.Topics[topic] == nil || retains(before) || !retains(after) {
+		return nil
+	}
+	wouldMiss := func(s config.StreamSource) bool { return s.Queue == "" && s.Name == strings.ReplaceAll(topic, ".", "_") }
+	for _, other := range t.Topics {
+		if slices.ContainsFunc(other.Config.Stream.Origins(), wouldMiss) {
+			return fault.New(fault.InvalidConfig, "another stream copies topic %s without a consumer, and would miss messages with %s retention",
+				topic, after.Retention).WithHint("`nats stream report` shows it: give its source a consumer first, or promote its mirror")
 		}
 	}
 	return nil
