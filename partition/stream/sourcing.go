@@ -197,19 +197,19 @@ func (c *Core) buildFeeds() {
 // compareWithReplaced reports if an added source does not begin where a removed one has ended, which read through another queue.
 func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 	a.Unread()
-	first, replaces := a.Next, false
+	first := a.Next
 	var copied record.Offset
 	for _, p := range c.positions.byID {
 		if !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue {
-			copied, replaces = max(copied, p.Next), true
+			copied = max(copied, p.Next)
 		}
 	}
 	if f.Replace = false; first < copied {
 		c.notify(f.position, "stream %s is read through another consumer than before, or through none: messages from sequence %d to %d may "+
 			"be copied twice", f.source.Name, sequence(first), copied)
-	} else if replaces && first > copied {
+	} else if copied > 0 && a.Began > copied {
 		c.notify(f.position, "stream %s is read through another consumer than before, or through none: any messages from sequence %d to %d "+
-			"are not copied", f.source.Name, sequence(copied), first)
+			"are not copied", f.source.Name, sequence(copied), a.Began)
 	}
 	c.positions.touch(f.position)
 }
@@ -432,7 +432,7 @@ func (c *Core) problemOf(f *feed) string {
 	}
 	missed := f.queueMissed
 	if c.isRecent(f.MissedAt) {
-		missed += f.Missed
+		missed = max(missed, f.Missed)
 	}
 	if missed > 0 {
 		problems = append(problems, fmt.Sprintf("stream %s has removed up to %d messages before they were copied; raise its limits",

@@ -282,3 +282,20 @@ func TestPurgePassesSourceWithConsumer(t *testing.T) {
 	s.pass(time.Minute)
 	s.reports(t, "has removed up to 2 messages")
 }
+
+// Goal: a source that gets a consumer at the right sequence reports nothing, although other subjects follow. Method: both have a filter.
+func TestFilteredSourceWithNewConsumer(t *testing.T) {
+	s := newCopyingRun(1, &config.Stream{Sources: []config.StreamSource{{Name: "a", Filter: "s.k"}}})
+	origin := s.origins["a"]
+	origin.produce("k", false)
+	s.pass(3 * time.Second)
+	origin.ask(PutQueue{Name: "q", Config: queue.Config{Filters: []string{"s.k"}, Start: queue.StartOffset, StartOffset: 1}})
+	s.configure(settingsOf(&config.Stream{}))
+	s.pass(time.Second)
+	origin.produce("other", false)
+	origin.produce("k", false)
+	s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+	s.pass(3 * time.Second)
+	same(t, "records", len(s.log), 2)
+	s.reports(t, "")
+}

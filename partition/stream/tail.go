@@ -18,6 +18,9 @@ const (
 	tailRecords = 8192
 	TailBytes   = 1 << 20 // of its records, but at least one
 
+	// searchedRollups replaces tailRecords while the index counts no subjects, so that the check of each rollup is a search.
+	searchedRollups = 16
+
 	// maxCounted is the longest backlog whose records are counted by filter, since that reads the index each time.
 	maxCounted = 1 << 16
 )
@@ -50,12 +53,13 @@ type Tailed struct {
 	Records []record.Record // read-only
 	Prefix  string          // of their subjects
 
+	Began   record.Offset // where the Tail or its queue has stood, whatever the filters
 	Next    record.Offset // there are no other records for the reader before it
 	Pending int64         // records from Next on; an upper bound for a long backlog with filters
 	End     record.Offset
 
 	Missed      int64 // offsets from Tail.From on that the start of the stream has passed
-	QueueMissed int64 // instead of Missed: the recent count of the queue
+	QueueMissed int64 // the recent count of the queue, which may include those
 
 	Seen     Reached // from the broker
 	Diverged bool    // the log has lost what Tail.Seen had from End on, and may have other records there; no other field is set
@@ -94,6 +98,7 @@ type tail struct {
 	filter *index.Filter
 	slot   *slot         // of Queue
 	next   record.Offset // it has no record before
+	began  record.Offset
 	missed int64
 
 	// byQueue says that only the queue knows what it has missed: the stream's start also passes records that other queues have finished.
@@ -116,6 +121,8 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	if err != nil {
 		return err
 	}
+	c.skipMissed(t)
+	t.began = t.next
 	until := earlier(w.arrived.Add(q.Wait), w.due)
 	if c.advanceTail(t) || !until.After(c.now) || q.Done > c.index.End() {
 		c.answerTail(t)
@@ -218,11 +225,18 @@ func (c *Core) endTail(t *tail) {
 }
 
 func (c *Core) answerTail(t *tail) {
-	a := Tailed{Prefix: c.settings.Prefix, Next: min(t.next, c.index.End()), End: c.index.End(), Missed: t.missed}
-	if t.byQueue {
-		a.Missed, a.QueueMissed = 0, t.slot.q.Missed().Records
+	a := Tailed{Prefix: c.settings.Prefix, Began: t.began, Next: min(t.next, c.index.End()), End: c.index.End(), Missed: t.missed}
+	if t.slot != nil {
+		a.QueueMissed = t.slot.q.Missed().Records
 	}
-	for size := 0; len(a.Offsets) < min(t.Limit, tailRecords) && size < TailBytes; {
+	if t.byQueue {
+		a.Missed = 0
+	}
+	limit := min(t.Limit, tailRecords)
+	if c.rules().AllowRollup && c.index.SubjectsErr() != nil {
+		limit = min(limit, searchedRollups)
+	}
+	for size := 0; len(a.Offsets) < limit && size < TailBytes; {
 		e, ok := c.nextOfTail(t, max(t.next, a.Next))
 		if !ok {
 			a.Next = a.End

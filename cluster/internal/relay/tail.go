@@ -53,6 +53,7 @@ func (r *reader) tail() stream.Tail {
 
 func (w *writer) tailed(a stream.Tailed) {
 	w.text(a.Prefix)
+	w.number(int64(a.Began))
 	w.number(int64(a.Next))
 	w.number(a.Pending)
 	w.number(int64(a.End))
@@ -65,7 +66,8 @@ func (w *writer) tailed(a stream.Tailed) {
 
 func (r *reader) tailed() stream.Tailed {
 	return stream.Tailed{
-		Prefix: r.text(), Next: record.Offset(r.number()), Pending: r.number(), End: record.Offset(r.number()), Missed: r.number(),
+		Prefix: r.text(), Began: record.Offset(r.number()), Next: record.Offset(r.number()), Pending: r.number(),
+		End: record.Offset(r.number()), Missed: r.number(),
 		QueueMissed: r.number(), Seen: r.reached(), Diverged: r.flag(), Records: list(r, r.record),
 	}
 }

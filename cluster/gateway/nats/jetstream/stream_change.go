@@ -132,7 +132,8 @@ func (w *wanted) settleFor(st *streamView) error {
 	if !st.client.OwnTopic && w.MaxAge == 0 {
 		w.MaxAge = st.maxAge()
 	}
-	if st.config.Bare && (len(w.Subjects) == 0 || slices.Equal(w.Subjects, st.config.Subjects)) { // new subjects come with the defaults
+	// Its first subjects make it an ordinary stream, with the defaults.
+	if getsSubjects := len(st.config.Subjects) == 0 && len(w.Subjects) > 0; st.config.Bare && !getsSubjects {
 		w.noSubjects, w.noWindow = len(st.config.Subjects) == 0, st.config.DuplicateWindow == 0
 	}
 	return w.settle()
