@@ -69,7 +69,9 @@ func checkRetaining(t *placement.Table, topic string, before, after *config.Stre
 	if t.Topics[topic] == nil || retains(before) || !retains(after) {
 		return nil
 	}
-	wouldMiss := func(s config.StreamSource) bool { return s.Queue == "" && s.Name == strings.ReplaceAll(topic, ".", "_") }
+	wouldMiss := func(s config.StreamSource) bool {
+		return s.Queue == "" && s.Name == strings.ReplaceAll(topic, ".", "_")
+	}
 	for _, other := range t.Topics {
 		if slices.ContainsFunc(other.Config.Stream.Origins(), wouldMiss) {
 			return fault.New(fault.InvalidConfig, "another stream copies topic %s without a consumer, and would miss messages with %s retention",
