@@ -70,15 +70,15 @@ func (w *trio) streamsAtAnyMember() {
 	port := u.m.cluster
 	u.bind("")
 	u.publish("a0", "b1", "a2", "c3")
-	u.is("a duplicate", u.publish("a2"), "[{1 3  <nil>}]")
+	u.is("a duplicate", u.publish("a2"), "[{1 3   <nil>}]")
 	stale := proposals("a4")
 	stale.Records[0].LastSequence = new(uint64(0))
-	u.is("a condition", mustCall(u, port.Publish, stale).Receipts, "[{2 4  <nil>}]")
+	u.is("a condition", mustCall(u, port.Publish, stale).Receipts, "[{2 4   <nil>}]")
 	b4 := record.Record{Key: []byte("b"), Value: []byte("b4")}
 	refusedWith(w.t, "an append that expects another end", u.produce(record.CodecNone, new(record.Offset(0)), b4), fault.ConditionFailed)
 	refusedWith(w.t, "one that expects this", u.produce(record.CodecNone, new(record.Offset(4)), b4), fault.None)
-	u.is("purged", mustCall(u, port.PurgeStream, stream.Purge{Filter: "t.b"}), "{2}")
-	u.is("removed", mustCall(u, port.RemoveRecord, stream.Remove{Offset: 3}), "{1}")
+	u.is("purged", mustCall(u, port.PurgeStream, stream.Purge{Filter: "t.b"}).Records, "2")
+	u.is("removed", mustCall(u, port.RemoveRecord, stream.Remove{Offset: 3}).Records, "1")
 	u.is("the rest", u.all(), "a0 a2")
 	u.is("counted", mustCall(u, port.DescribeStream, stream.Describe{Subjects: ">"}).Counts, "[{t.a 2}]")
 
@@ -132,7 +132,7 @@ func (w *trio) streamsOutliveTheirLeader() {
 	w.stop(first)
 
 	u.is("the records", u.all(), "a0 a2 a5 a6")
-	u.is("message ids", u.publish("b1", "a7"), "[{1 2  <nil>} {0 8  <nil>}]")
+	u.is("message ids", u.publish("b1", "a7"), "[{1 2   <nil>} {0 8   <nil>}]")
 	u.is("the take has moved", get(w.t, waiting).answer, "a7×1")
 	d := u.describe("q")
 	u.is("pending and out", []int64{d.Pending, int64(d.Out)}, "[3 1]")
