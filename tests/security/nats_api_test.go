@@ -38,6 +38,7 @@ var natsCalls = []natsCall{
 	{"$JS.API.STREAM.MSG.GET.@", `{"seq":1}`, access.Read, 0, `"seq":1`, natsDenied},
 	{"$JS.API.DIRECT.GET.@", `{"seq":1}`, access.Read, 0, "one", "403 permissions violation"},
 	{"$JS.API.DIRECT.GET.@.@.x", "", access.Read, 0, "two", "403 permissions violation"},
+	{"$JS.API.STREAM.SNAPSHOT.@", `{"deliver_subject":"_INBOX.b","no_consumers":true}`, access.Read, 0, `"messages":2`, natsDenied},
 	{"$JS.API.CONSUMER.NAMES.@", "", access.Describe, access.Describe, `["c"]`, natsDenied},
 	{"$JS.API.CONSUMER.LIST.@", "", access.Describe, access.Describe, `"name":"c"`, natsDenied},
 	{"$JS.API.CONSUMER.INFO.@.c", "", access.Describe, access.Describe, `"name":"c"`, natsDenied},
@@ -58,6 +59,8 @@ var natsCalls = []natsCall{
 	{"$JS.API.STREAM.MSG.DELETE.@", `{"seq":1,"no_erase":true}`, access.Delete, 0, `"success":true`, natsDenied},
 	{"$JS.API.STREAM.PURGE.@", "", access.Delete, 0, `"purged":2`, natsDenied},
 	{"$JS.API.STREAM.DELETE.@", "", access.Delete, 0, `"success":true`, natsDenied},
+	// A restore needs Write too.
+	{"$JS.API.STREAM.RESTORE.@", `{"config":{"name":"@","subjects":["new"]}}`, access.Create, 0, "write", natsDenied},
 	{"$JS.API.STREAM.CREATE.@", `{"name":"@","subjects":["new"]}`, access.Create, 0, `"did_create":true`, natsDenied},
 }
 
