@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -102,6 +103,8 @@ func (s *featureSite) ok(err error) {
 
 // featureUse is one use of a feature. It has a topic of its name.
 type featureUse struct {
+	unacknowledged map[string]bool // the records whose acknowledgement has failed, so that they may come again
+
 	*featureSite
 	name    string
 	written []string // sorted
@@ -154,7 +157,9 @@ func (u *featureUse) poll(want []string, finish func(context.Context, *kgo.Clien
 	for len(got) < len(want) && ctx.Err() == nil {
 		records := c.PollFetches(ctx).Records()
 		for _, r := range records {
-			got = append(got, string(r.Value))
+			if !u.unacknowledged[string(r.Value)] {
+				got = append(got, string(r.Value))
+			}
 		}
 		if finish != nil && len(records) > 0 {
 			u.ok(finish(ctx, c, records))
@@ -317,13 +322,30 @@ func useGrowth(u *featureUse) func() {
 
 func useShareGroup(u *featureUse) func() {
 	u.user().do("", "group", "config", u.name, "--set", "share.auto.offset.reset=earliest")
+	var failures sync.Map // by partition, as when its leader moves; FlushAcks does not return them
+	u.unacknowledged = map[string]bool{}
 	accept := func(ctx context.Context, c *kgo.Client, records []*kgo.Record) error {
 		for _, r := range records {
 			r.Ack(kgo.AckAccept)
 		}
-		return c.FlushAcks(ctx)
+		err := c.FlushAcks(ctx)
+		for _, r := range records {
+			if cause, failed := failures.Load(r.Partition); failed {
+				u.t.Logf("%s: the acknowledgement of %s: %v", u.name, r.Value, cause)
+				u.unacknowledged[string(r.Value)] = true
+			}
+		}
+		failures.Clear()
+		return err
 	}
-	return func() { u.poll(u.produce(u.name), accept, kgo.ShareGroup(u.name)) }
+	noteFailures := kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
+		for _, r := range results {
+			if r.Err != nil {
+				failures.Store(r.Partition, r.Err)
+			}
+		}
+	})
+	return func() { u.poll(u.produce(u.name), accept, kgo.ShareGroup(u.name), noteFailures) }
 }
 
 func useStream(u *featureUse) func() {
