@@ -381,7 +381,15 @@ func TestMoveFromCluster(t *testing.T) {
 	m.nodes, m.here = newCluster(t, 1)
 	m.there.newStream(jetstream.StreamConfig{Name: "s", Replicas: 3})
 	m.there.sendMany("s.a", 5000)
-	m.there.durable("s", jetstream.ConsumerConfig{Durable: "new", DeliverPolicy: jetstream.DeliverNewPolicy, AckWait: time.Hour, Replicas: 1})
+	fromNow := jetstream.ConsumerConfig{Durable: "new", DeliverPolicy: jetstream.DeliverNewPolicy, AckWait: time.Hour, Replicas: 1}
+	m.there.until("the consumer begins at the end", func() bool { // nats-server begins at that of its own replica, which may lag
+		c, err := m.there.js.CreateConsumer(t.Context(), "s", fromNow)
+		if m.there.ok(err); c.CachedInfo().Delivered.Stream == 5000 {
+			return true
+		}
+		m.there.ok(m.there.js.DeleteConsumer(t.Context(), "s", "new"))
+		return false
+	})
 	m.there.durable("s", jetstream.ConsumerConfig{Durable: "all"})
 	m.there.sendMany("s.b", 2)
 	m.there.take("s", "new", 1, 5001)
