@@ -137,26 +137,28 @@ func TestBadFrames(t *testing.T) {
 		o.Receive = func(a link.Arrival) { t.Errorf("%v was heard", a.Message) }
 		return link.OpenHasty(o)
 	}, "")
+	var session uint64 // a connection that joined the session before it would get the reason for which that ends
 	greeting := func(cluster string) string {
-		b, err := proto.Marshal(&peerv1.Greeting{Protocol: 1, Cluster: cluster, Member: 2, To: 1, Session: 1})
+		session++
+		b, err := proto.Marshal(&peerv1.Greeting{Protocol: 1, Cluster: cluster, Member: 2, To: 1, Session: session})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return frame(0xf1, string(b))
 	}
-	hello, vote := greeting("test"), "\x12\x02\x08\x05"
+	hello, vote := func() string { return greeting("test") }, "\x12\x02\x08\x05"
 	for _, test := range []struct{ said, why string }{
 		{"\xf1\xff\xff\xff\xff", "has 4294967295 bytes, 0 to 65536 are read"},
 		{frame(0xf1, "\xff"), "read a greeting"},
 		{greeting("other") + frame(0xf2, vote), "belongs to cluster"},
-		{hello + "\xf2\x7f\xff\xff\xff", "has 2147483647 bytes"},
-		{hello + frame(0xf2, vote+"\x12\x02\x08\x00"), "type 0"},
-		{hello + frame(0xf2, "\x22\x7f"), "ends too early"},
-		{hello + frame(0x42, ""), "not known"},
-		{hello + frame(0xf3, "x"), "0 to 0 are read"},
-		{hello + hello, "not expected"},
-		{hello + frame(0xf2, vote+vote)[:10], "has sent nothing"},
-		{hello[:7], ""},
+		{hello() + "\xf2\x7f\xff\xff\xff", "has 2147483647 bytes"},
+		{hello() + frame(0xf2, vote+"\x12\x02\x08\x00"), "type 0"},
+		{hello() + frame(0xf2, "\x22\x7f"), "ends too early"},
+		{hello() + frame(0x42, ""), "not known"},
+		{hello() + frame(0xf3, "x"), "0 to 0 are read"},
+		{hello() + hello(), "not expected"},
+		{hello() + frame(0xf2, vote+vote)[:10], "has sent nothing"},
+		{hello()[:7], ""},
 	} {
 		if answer := d.say(t, test.said); !strings.Contains(answer, test.why) {
 			t.Errorf("%q gets %q, not %q", test.said, answer, test.why)
@@ -165,7 +167,7 @@ func TestBadFrames(t *testing.T) {
 	if text := d.text(); strings.Count(text, "link ended by a bad message") != 6 || strings.Count(text, "link refused") != 3 {
 		t.Errorf("log:\n%s", text)
 	}
-	if answer := openDoor(t, formerSecret).say(t, hello); len(answer) > 7 {
+	if answer := openDoor(t, formerSecret).say(t, hello()); len(answer) > 7 {
 		t.Errorf("a greeting without TLS gets %q", answer)
 	}
 }
