@@ -356,7 +356,7 @@ func queueRefusals(k *queueCase) {
 		k.refused(err, fault.UnknownQueue)
 	}
 	for _, c := range []client.QueueConfig{
-		{Filters: []string{"a b"}}, {Filters: []string{"a.*", "*.b"}}, {Start: 99}, {StartOffset: 3}, {Start: client.QueueFromTime},
+		{Filters: []string{"a b"}}, {Filters: []string{"a.*", "a.b"}}, {Start: 99}, {StartOffset: 3}, {Start: client.QueueFromTime},
 		{AckWait: -1}, {MaxOut: -2}, {DeadLetters: k.name}, {Start: client.QueueFromTime, StartTime: time.UnixMilli(1 << 60)},
 	} {
 		k.refused(k.q.Create(k.ctx, c), fault.InvalidConfig)
