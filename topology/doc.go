@@ -37,7 +37,7 @@
 // Meaning follows Kafka Streams. Null keys and values are skipped and counted where an operator has no use
 // for them; a null value deletes a row of a table; a filter on a table deletes what leaves it. Results carry
 // the latest event time of what went into them. Stream time is a task's watermark: the lowest time of its
-// inputs that are not idle (docs/event-time.md). A window takes no more records when stream time reaches its
+// inputs that are not idle (docs/process/event-time.md). A window takes no more records when stream time reaches its
 // end and the grace; what comes then is late: it is counted and goes to the operator's late output.
 //
 // Headers and time travel with a record, and so does null: it is the zero value with a mark. Operators that

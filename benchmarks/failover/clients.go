@@ -26,7 +26,7 @@ type writer interface {
 type subject struct {
 	name    string
 	slow    bool // the client waits many seconds for a frozen leader
-	tuned   bool // the client has the settings that docs/cluster.md gives for a frozen leader
+	tuned   bool // the client has the settings that docs/operate/cluster.md gives for a frozen leader
 	connect func(context.Context) (writer, error)
 }
 

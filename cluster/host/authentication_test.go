@@ -36,7 +36,7 @@ func securedScene(t *testing.T) (*scene, *harness.Keys) {
 	}, k.As("admin", k.Admin)...), k
 }
 
-// job is a scene with an application and a user of its own, both named as the test. That has the rules which docs/jobs.md calls the
+// job is a scene with an application and a user of its own, both named as the test. That has the rules which docs/process/jobs.md calls the
 // least, but for one; and not those about settings, which a word count does without.
 func (s *scene) job(t *testing.T, without string) *scene {
 	j := *s

@@ -73,8 +73,8 @@ func TestConnectorPages(t *testing.T) {
 	if try(report.Create{Name: "control", Config: map[string]string{"connector.class": "generator", "topic": "t", "rat": "1"}}) == nil {
 		t.Fatal("the control is taken")
 	}
-	pages, _ := filepath.Glob("../../docs/connectors/*.md")
-	others, _ := filepath.Glob("../../docs/connect*.md")
+	pages, _ := filepath.Glob("../../docs/connect/connectors/*.md")
+	others, _ := filepath.Glob("../../docs/connect/*.md")
 	pageOf := map[string]string{}
 	for _, page := range slices.Concat(others, []string{"../../README.md"}, pages) {
 		text, err := os.ReadFile(page)

@@ -19,13 +19,14 @@ const repository = "../.." // seen from this package
 func TestContentsLinkEveryPage(t *testing.T) {
 	contents := harness.Page(t, "docs/README.md")
 	for _, name := range filesIn(t, "docs", ".md") {
-		if name != "README.md" && !strings.Contains(contents, "]("+name+")") {
+		isForward := name == "worker-protocol.md" // for the messages of 0.3.0
+		if name != "README.md" && !isForward && !strings.Contains(contents, "]("+name+")") {
 			t.Errorf("docs/README.md has no link to %s", name)
 		}
 	}
 }
 
-// Goal: a user who searches docs/troubleshooting.md for an error message finds it, also after the message is reworded. Method: each
+// Goal: a user who searches docs/operate/troubleshooting.md for an error message finds it, also after the message is reworded. Method: each
 // quoted message in the first column of its tables must be in the product's source. An ellipsis stands for a variable part.
 func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	var source strings.Builder
@@ -36,7 +37,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 			}
 		}
 	}
-	rows := regexp.MustCompile("(?m)^\\| (`[^|]+)").FindAllStringSubmatch(harness.Page(t, "docs/troubleshooting.md"), -1)
+	rows := regexp.MustCompile("(?m)^\\| (`[^|]+)").FindAllStringSubmatch(harness.Page(t, "docs/operate/troubleshooting.md"), -1)
 	if len(rows) < 10 {
 		t.Fatalf("only %d messages were found", len(rows))
 	}
@@ -44,7 +45,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 		for _, message := range inCode.FindAllStringSubmatch(row[1], -1) {
 			for part := range strings.SplitSeq(message[1], "…") {
 				if !strings.Contains(source.String(), strings.TrimSpace(part)) {
-					t.Errorf("docs/troubleshooting.md quotes %q, but no source file has %q", message[1], part)
+					t.Errorf("docs/operate/troubleshooting.md quotes %q, but no source file has %q", message[1], part)
 				}
 			}
 		}

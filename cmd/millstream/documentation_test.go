@@ -26,13 +26,13 @@ import (
 // userPages are the documents that tell users what to type.
 func userPages(t *testing.T) map[string]string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(repository, "docs/*.md"))
-	if err != nil || len(names) < 5 {
-		t.Fatalf("%d pages in docs: %v", len(names), err)
+	names := slices.DeleteFunc(filesIn(t, "docs", ".md"), func(name string) bool { return strings.HasPrefix(name, "design/") })
+	if len(names) < 5 {
+		t.Fatalf("%d pages in docs", len(names))
 	}
 	pages := map[string]string{"README.md": harness.Page(t, "README.md"), "SECURITY.md": harness.Page(t, "SECURITY.md")}
 	for _, n := range names {
-		name := "docs/" + filepath.Base(n)
+		name := "docs/" + n
 		pages[name] = harness.Page(t, name)
 	}
 	return pages
@@ -63,7 +63,7 @@ var inCode = regexp.MustCompile("`([^`\n]+)`")
 // Goal: the table of examples names every example, each by a command that runs it. Method: compare the table with the
 // folders that hold a program; their own tests run the programs.
 func TestDocumentsNameTheExamples(t *testing.T) {
-	named := firstCells(t, "docs/topologies.md", "## Examples")
+	named := firstCells(t, "docs/process/topologies.md", "## Examples")
 	programs, err := filepath.Glob(filepath.Join(repository, "cmd/examples/*/main.go"))
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 		everything.WriteString(text)
 	}
 	options := append(optionsIn(everything.String()), "--door", "--members") // aliases that help leaves out
-	keys := firstCells(t, "docs/operating.md", "## Configuration")
+	keys := firstCells(t, "docs/operate/operating.md", "## Configuration")
 	checked := 0
 	for name, text := range userPages(t) {
 		var typed []string
@@ -225,8 +225,8 @@ func TestDocumentsHaveEverySetting(t *testing.T) {
 			keys = append(keys, section+key)
 		}
 	}
-	same(t, "settings of a server", firstCells(t, "docs/operating.md", "## Configuration"), keys)
-	same(t, "settings of a topic", firstCells(t, "docs/kafka.md", "## Topic settings"), config.Keys())
+	same(t, "settings of a server", firstCells(t, "docs/operate/operating.md", "## Configuration"), keys)
+	same(t, "settings of a topic", firstCells(t, "docs/clients/kafka.md", "## Topic settings"), config.Keys())
 	for section, entries := range map[string][]config.Entry{
 		"## Group settings": config.DescribeGroup(config.DefaultGroup()), "## Broker settings": config.DescribeCluster(config.Cluster{}),
 	} {
@@ -234,7 +234,7 @@ func TestDocumentsHaveEverySetting(t *testing.T) {
 		for _, e := range entries {
 			keys = append(keys, e.Key)
 		}
-		same(t, section, firstCells(t, "docs/kafka.md", section), keys)
+		same(t, section, firstCells(t, "docs/clients/kafka.md", section), keys)
 	}
 }
 
@@ -251,7 +251,7 @@ func TestDocumentsOnARunningMember(t *testing.T) {
 		"MILLSTREAM_ADDR=" + doors["gRPC"], "MILLSTREAM_BROKERS=" + doors["Kafka"],
 	}
 	staging := strings.NewReplacer("staging:9092", doors["Kafka"], "staging:7070", doors["gRPC"], "staging:8080", doors["HTTP"])
-	for _, block := range harness.Blocks(harness.Page(t, "docs/command-line.md"), "sh") {
+	for _, block := range harness.Blocks(harness.Page(t, "docs/operate/command-line.md"), "sh") {
 		for line := range strings.Lines(block) {
 			line = staging.Replace(strings.TrimSpace(line))
 			if strings.HasPrefix(line, "millstream bench consume") { // it fails without a record, which a busy machine may delay
@@ -262,14 +262,14 @@ func TestDocumentsOnARunningMember(t *testing.T) {
 			t.Run(line, func(t *testing.T) { harness.Bash(t, env, line) })
 		}
 	}
-	for _, route := range firstCells(t, "docs/operating.md", "## Health and metrics") {
+	for _, route := range firstCells(t, "docs/operate/operating.md", "## Health and metrics") {
 		if strings.HasPrefix(route, "/") {
 			isServed(t, "http://"+doors["HTTP"]+route)
 		}
 	}
 	var told []string
 	row := regexp.MustCompile(`\n\| \w+ \| (\d+) \| (\d+)(?: to (\d+))? \|`)
-	for _, m := range row.FindAllStringSubmatch(strings.ReplaceAll(harness.Page(t, "docs/kafka.md"), "\n", "\n\n"), -1) {
+	for _, m := range row.FindAllStringSubmatch(strings.ReplaceAll(harness.Page(t, "docs/clients/kafka.md"), "\n", "\n\n"), -1) {
 		if m[3] == "" {
 			m[3] = m[2]
 		}

@@ -17,9 +17,9 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// fromTutorial returns the first group of each match in docs/tutorial.md.
+// fromTutorial returns the first group of each match in docs/start/tutorial.md.
 func fromTutorial(t *testing.T, pattern string) (found []string) {
-	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs/tutorial.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs/start/tutorial.md"))
 	check(t, err)
 	for _, match := range regexp.MustCompile("(?s)"+pattern).FindAllSubmatch(page, -1) {
 		found = append(found, string(match[1]))

@@ -22,7 +22,7 @@ import (
 	"github.com/millstream-io/millstream/topology/actor/call"
 )
 
-// maxAppRequests is the limit of waiting requests for one application, as docs/actor-calls.md gives it.
+// maxAppRequests is the limit of waiting requests for one application, as docs/process/actor-calls.md gives it.
 const maxAppRequests = 1024
 
 // Goal: a time-out says that the outcome is unknown, and its request id makes the retry safe. Method: a blocked handler; the id is

@@ -89,8 +89,8 @@ func TestAdminTools(t *testing.T) {
 }
 
 // Goal: the ErrDataLoss that franz-go reports on transactional topics, with no record missing, is the client's own: it comes on Apache
-// Kafka too, and KeepControlRecords avoids it, as docs/cluster.md says. Method: on both servers a transaction's record and its marker get
-// different leader epochs, and then the epoch changes again.
+// Kafka too, and KeepControlRecords avoids it, as docs/operate/cluster.md says. Method: on both servers a transaction's record and its
+// marker get different leader epochs, and then the epoch changes again.
 func TestFalseDataLoss(t *testing.T) {
 	t.Parallel()
 	t.Run("millstream", func(t *testing.T) {

@@ -7,7 +7,7 @@ func browserSuites() []step {
 	const (
 		console = "cluster/gateway/http/console/... cluster/gateway/http/api/... tests/browser "
 		feed    = "cluster/observe/live cluster/observe/sampler"
-		editors = "cluster/gateway/http/ksql cluster/gateway/http/connect cluster/worker docs/tutorial.md"
+		editors = "cluster/gateway/http/ksql cluster/gateway/http/connect cluster/worker docs/start/tutorial.md"
 
 		sql    = "SQL|QueryPage|ConnectorForm|TutorialInTheConsole|SnapshotProgress"
 		repair = "BlockedActor|ActorCommand|ActorButtons|ActorMethods"

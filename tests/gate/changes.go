@@ -41,7 +41,8 @@ func changedFiles(repository, base string) (changes, error) {
 	var all changes
 	for commit := range strings.SplitSeq(strings.Join(parts, "\n"), "\x00") {
 		all = append(all, slices.DeleteFunc(strings.Split(commit, "\n"), func(file string) bool {
-			checkedInEveryRun := strings.HasSuffix(file, ".md") && file != "docs/tutorial.md" && file != "docs/dbt.md" // these have suites
+			hasSuite := file == "docs/start/tutorial.md" || file == "docs/start/dbt.md"
+			checkedInEveryRun := strings.HasSuffix(file, ".md") && !hasSuite
 			return file == "" || checkedInEveryRun
 		}))
 	}

@@ -109,7 +109,7 @@ func TestFoldersOfSuitesExist(t *testing.T) {
 
 // Goal: a change of the tutorial runs the test that types it, and a change of another page does not. Method: select by one file.
 func TestFileSelectsSuite(t *testing.T) {
-	for file, want := range map[string]bool{"docs/tutorial.md": true, "docs/install.md": false} {
+	for file, want := range map[string]bool{"docs/start/tutorial.md": true, "docs/start/install.md": false} {
 		selected, _ := selectSuites(allSuites(&sizes{}), changes{{file}}, 0)
 		if got := slices.ContainsFunc(selected, func(s step) bool { return s.name == "tutorial" }); got != want {
 			t.Errorf("%s selects the tutorial: %v", file, got)

@@ -14,7 +14,8 @@ func matrixSuites(z *sizes) []step {
 	}
 	const all = 1000
 	return []step{
-		suite("matrix/checkers", 60, "tests/matrix/... docs/events.md", needs, matrix(names("Checkers", "Page", "Names", "Growth", "Ledger"))),
+		suite("matrix/checkers", 60, "tests/matrix/... docs/operate/events.md", needs,
+			matrix(names("Checkers", "Page", "Names", "Growth", "Ledger"))),
 		suite("matrix/events", 150, tasks+connectAPI+"cluster/statements/... cluster/backup/... tests/matrix/...", needs,
 			matrix(names("Events"), "-sample="+z.count("EVENTS", 2, all))),
 		onlyFull(suite("matrix/pairs", 0, "", needs, matrix(names("Pairs"), "-pairs="+z.count("PAIRS", 80, 80)))),

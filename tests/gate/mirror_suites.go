@@ -21,7 +21,8 @@ func mirrorSuites(z *sizes) []step {
 		part("failures", 90, "", nil, "Failure", "Source", "Promote"),
 		part("kills", 180, "partition cluster/internal/relay", nil, "Kills", "Frozen"),
 		part("java", 120, "", []string{"clients/java/4.4.0"}, "Java"),
-		part("runbooks", 70, "docs/from-kafka.md docs/second-site.md cmd/millstream/cli", []string{"clients/tools/4.4.0"}, "Runbook"),
+		part("runbooks", 70, "docs/start/from-kafka.md docs/operate/second-site.md cmd/millstream/cli",
+			[]string{"clients/tools/4.4.0"}, "Runbook"),
 		part("upgrade", 40, "partition/machine/meta", []string{"commit/" + release3}, "Upgrade"),
 	}
 }

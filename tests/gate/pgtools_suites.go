@@ -8,7 +8,7 @@ func postgresToolSuites() []step {
 	}
 	dbt := []string{"python-venv", "python/dbt"}
 	guide := part("dbt-guide", 90, dbt, "GuideToDbt")
-	guide.folders = append(guide.folders, "docs/dbt.md", "cmd/examples/dbt/...", "cluster/connectors/postgres")
+	guide.folders = append(guide.folders, "docs/start/dbt.md", "cmd/examples/dbt/...", "cluster/connectors/postgres")
 	return []step{
 		part("programs", 20, nil, "Dump", "Psql", "Comparison", "CopyRefuses"),
 		part("python", 30, []string{"python-venv", "python/pgtools"}, "Polars", "ADBC", "Pgcli"),

@@ -48,7 +48,8 @@ func pythonSuites(z *sizes) []step {
 		}}
 	}
 	return []step{
-		withNodes("python/node", "newest", strings.Fields(folders+"docs/python.md docs/python-formats.md cluster/internal/schemajson")...),
+		withNodes("python/node", "newest",
+			strings.Fields(folders+"docs/process/python.md docs/process/python-formats.md cluster/internal/schemajson")...),
 		withNodes("python/node-oldest", "oldest", pythonPackage+"/requirements"),
 		suite("python/bank", 70, folders+"tests/bank", pythonTools, goTest{
 			packages: "./tests/bank", run: names("Python"),

@@ -443,7 +443,7 @@ func programSuites(z *sizes) []step {
 		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres", "pgbouncer"},
 			goTest{packages: "./cmd/examples/...", skip: names("Python")}),
 		suite("tutorial", 30,
-			"docs/tutorial.md tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/... "+
+			"docs/start/tutorial.md tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/... "+
 				"cluster/connectors/iceberg/...",
 			[]string{"postgres", "python-venv", "python/lakereaders"}, goTest{packages: "./tests/tutorial"}),
 		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load tests/harness",

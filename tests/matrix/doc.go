@@ -5,8 +5,8 @@
 //	a cell    a row and an event. It passes if the result equals the truth, after the remedy that a status has named, if any
 //
 // The truth is the test's own ledger of what was acknowledged, a table of PostgreSQL, or a mirror's source. A row that may do anything but
-// go on lists that among its reactions, from which docs/events.md is generated. So a status that the manual lacks fails the cell, as does
-// a sentence of the manual that the product does not bear out.
+// go on lists that among its reactions, from which docs/operate/events.md is generated. So a status that the manual lacks fails the cell,
+// as does a sentence of the manual that the product does not bear out.
 //
 // The nodes are the millstream binary with package programs linked in. The test process runs as root in network and mount namespaces of
 // its own: the addresses, routes, host names and volumes that it changes are not the machine's.

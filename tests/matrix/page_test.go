@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/events.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/operate/events.md anew")
 
 const introduction = `# What happens when…
 
@@ -34,7 +34,7 @@ var groupTitles = map[int]string{failures: "Failures", maintenance: "Maintenance
 
 // Goal: the manual says what the cells expect. Method: its page is generated from them.
 func TestPage(t *testing.T) {
-	file := filepath.Join(harness.Root(), "docs", "events.md")
+	file := filepath.Join(harness.Root(), "docs", "operate", "events.md")
 	if *rewrite {
 		check(t, os.WriteFile(file, []byte(page()), 0o644))
 	}

@@ -98,7 +98,7 @@ func TestRunbookOfMove(t *testing.T) {
 	kafkaserver.Require(t, err)
 	k, n := ownKafka(t), oneNode(t)
 	source := newSide(t, k.Address)
-	r := openRunbook(t, "docs/from-kafka.md", "kafka:9092", k.sasl, "SASL_SSL", "SASL_PLAINTEXT")
+	r := openRunbook(t, "docs/start/from-kafka.md", "kafka:9092", k.sasl, "SASL_SSL", "SASL_PLAINTEXT")
 	properties := harness.Blocks(r.page, "properties")[0]
 	r.write("client.properties", properties)
 	r.write("admin.properties", strings.Replace(properties, `"mirror"`, `"admin"`, 1))
@@ -152,7 +152,7 @@ func TestRunbookOfSecondSite(t *testing.T) {
 	t.Parallel()
 	mainNodes, standbyNodes := harness.StartCluster(t), harness.StartCluster(t)
 	main, standby := newNodes(t, mainNodes.Servers[:]), newNodes(t, standbyNodes.Servers[:])
-	r := openRunbook(t, "docs/second-site.md", "main:9092", mainNodes.Brokers(), "standby:9092", standbyNodes.Brokers())
+	r := openRunbook(t, "docs/operate/second-site.md", "main:9092", mainNodes.Brokers(), "standby:9092", standbyNodes.Brokers())
 	topic := main.create("orders")
 	write := func(s *nodes, n int) []*kgo.Record {
 		more := records(topic, n)

@@ -26,7 +26,7 @@ import (
 // sourceVariable makes the test binary a nats-server that can be killed. It has the address and the directory.
 const sourceVariable = "MILLSTREAM_TEST_NATS_SERVER"
 
-// onlyReads is what docs/connectors/nats-mirror.md gives the mirror's user.
+// onlyReads is what docs/connect/connectors/nats-mirror.md gives the mirror's user.
 var onlyReads = &natsd.Permissions{
 	Subscribe: &natsd.SubjectPermission{Allow: []string{"_INBOX.>"}},
 	Publish: &natsd.SubjectPermission{

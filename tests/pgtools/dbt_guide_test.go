@@ -13,8 +13,9 @@ import (
 	"github.com/millstream-io/millstream/tests/servers"
 )
 
-// Goal: docs/dbt.md works as printed, its models follow the captured database, and their tests can fail. Method: type its blocks. Before
-// the clean-up, change rows in PostgreSQL and compare the models with those that dbt builds there. The control is a row that fails a test.
+// Goal: docs/start/dbt.md works as printed, its models follow the captured database, and their tests can fail. Method: type its blocks.
+// Before the clean-up, change rows in PostgreSQL and compare the models with those that dbt builds there. The control is a row that fails
+// a test.
 func TestGuideToDbt(t *testing.T) {
 	g := newGuide(t)
 	steps, cleanUp, found := strings.Cut(g.page, "\n## 4. Clean up")
@@ -74,7 +75,7 @@ func newGuide(t *testing.T) *guide {
 
 	_, port, _ := strings.Cut(address, ":")
 	ports := strings.NewReplacer("15432", port, "5432", g.server.Port, "open-sesame", servers.DatabasePassword)
-	g.page = ports.Replace(harness.Page(t, "docs/dbt.md"))
+	g.page = ports.Replace(harness.Page(t, "docs/start/dbt.md"))
 	ok(t, os.CopyFS(filepath.Join(checkout, example), os.DirFS(filepath.Join(harness.Root(), example))))
 	const profiles = example + "/profiles.yml"
 	ok(t, os.WriteFile(filepath.Join(checkout, profiles), []byte(ports.Replace(harness.Page(t, profiles))), 0o600))

@@ -227,7 +227,7 @@ func (o *operated) writeAnew(seed *node) time.Duration {
 	return time.Since(began).Round(time.Millisecond)
 }
 
-// shortTimeouts are the settings that docs/cluster.md gives for a frozen leader. A disk that hangs may stop the whole process.
+// shortTimeouts are the settings that docs/operate/cluster.md gives for a frozen leader. A disk that hangs may stop the whole process.
 var shortTimeouts = []kgo.Opt{
 	kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DialTimeout(2 * time.Second),
 	kgo.RetryTimeout(4 * time.Second), kgo.MetadataMinAge(time.Second),

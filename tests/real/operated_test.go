@@ -371,11 +371,11 @@ func (o *operated) verify() {
 	o.t.Logf("%d records and %d sales, all there once", o.acked.len(), len(sales))
 }
 
-// follow types the commands of a section of docs/maintenance.md. Each of its comments is a step by hand, and has to be in byHand. replace
-// has pairs of words of the manual and of this test.
+// follow types the commands of a section of docs/operate/maintenance.md. Each of its comments is a step by hand, and has to be in byHand.
+// replace has pairs of words of the manual and of this test.
 func (o *operated) follow(section string, byHand map[string]func(), replace ...string) (printed string) {
 	o.t.Helper()
-	manual, err := os.ReadFile("../../docs/maintenance.md")
+	manual, err := os.ReadFile("../../docs/operate/maintenance.md")
 	_, text, found := strings.Cut(string(manual), "\n## "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	_, text, _ = strings.Cut(text, "```sh\n")

@@ -193,7 +193,7 @@ func TestNATSLogins(t *testing.T) {
 	}
 }
 
-// Goal: with the ACLs that docs/nats.md names, and no other, a user works with a bucket, an object store, pull and push
+// Goal: with the ACLs that docs/clients/nats.md names, and no other, a user works with a bucket, an object store, pull and push
 // consumers, and requests. Method: nats.go as such users.
 func TestNATSWithLeastRules(t *testing.T) {
 	t.Parallel()

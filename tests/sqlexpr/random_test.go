@@ -59,7 +59,7 @@ func eachSeed(t *testing.T, run func(t *testing.T, o *oracle, v *evaluator, g gr
 
 var beyondTime = regexp.MustCompile(`^24:00:00$| BC|\d{5}-\d\d-|infinity`)
 
-// beyondRange reports whether PostgreSQL's answer has no counterpart: docs/sql-dialects.md lists those limits.
+// beyondRange reports whether PostgreSQL's answer has no counterpart: docs/sql/dialects.md lists those limits.
 func beyondRange(a answer) bool {
 	if a.typ == "numeric" {
 		return strings.ContainsAny(a.text, "NI") || len(a.text) > 2000

@@ -1,4 +1,4 @@
-// Package tutorial runs docs/tutorial.md as a reader would: its commands in bash and its Go program, against the real binary, a real
+// Package tutorial runs docs/start/tutorial.md as a reader would: its commands in bash and its Go program, against the real binary, a real
 // PostgreSQL server and DuckDB.
 //
 //	go test -tags integration ./tests/tutorial

@@ -99,7 +99,7 @@ func newReader(t *testing.T) *reader {
 		t: t, server: servers.Postgres(t), dir: t.TempDir(),
 		kafka: harness.FreeAddress(t), grpc: harness.FreeAddress(t), http: harness.FreeAddress(t),
 	}
-	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs/tutorial.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs/start/tutorial.md"))
 	check(t, err)
 	r.page = strings.NewReplacer("5432", r.server.Port, "open-sesame", servers.DatabasePassword, "127.0.0.1:9092", r.kafka,
 		"127.0.0.1:8080", r.http).Replace(string(page))

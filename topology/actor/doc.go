@@ -11,7 +11,8 @@
 //	cards.Feed(topology.From(b, Payments))
 //
 // A handler may change or delete the state, reply, send to other actors (Tell, Ask), write to topics (Emit), and set timers. All of that
-// is one atomic step, which takes effect exactly once. The handler itself may run again after a crash. docs/actors.md is the manual.
+// is one atomic step, which takes effect exactly once. The handler itself may run again after a crash. docs/process/actors.md is the
+// manual.
 //
 // A type may instead have several methods on one state, each with its own message and reply types: see DefineMethods.
 //

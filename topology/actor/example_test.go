@@ -49,7 +49,7 @@ func ExampleDefine() {
 	// Output: shop-mailbox.cart-repartition <nil>
 }
 
-// Goal: the cart of docs/actors.md works as that page says. Method: its own test.
+// Goal: the cart of docs/process/actors.md works as that page says. Method: its own test.
 func TestDocumentedCart(t *testing.T) {
 	topo, err := build()
 	equal(t, "error", err, nil)

@@ -8,7 +8,7 @@
 // Every call runs the tasks, of all sub-topologies, until nothing is left to do at the present time. Offsets are
 // committed and changelogs written as in production, so Crash shows what is done again: what was not committed,
 // and LoseState what a changelog is worth. Store and StoreWindow look into stores. The page
-// docs/testing-your-topology.md goes through all of it.
+// docs/process/testing-your-topology.md goes through all of it.
 //
 // A task that has written within a transaction, to a repartition topic or with topology.ExactlyOnce, commits before the call
 // ends: only what is committed can be read. CrashAfter reaches every step of that commit.

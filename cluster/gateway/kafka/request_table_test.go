@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	requestsPage   = "../../../docs/kafka.md"
+	requestsPage   = "../../../docs/clients/kafka.md"
 	requestsHeader = "| request | key | Millstream | Kafka 4.4 | note |\n|---|---|---|---|---|\n"
 )
 
-// Goal: docs/kafka.md lists every request of Kafka 4.4 with the versions served here, and explains each gap. Method: generate the
+// Goal: docs/clients/kafka.md lists every request of Kafka 4.4 with the versions served here, and explains each gap. Method: generate the
 // table from served and testdata/kafka_requests.txt; -rewrite stores it. tests/foreign checks both columns against running servers.
 func TestRequestTableIsCurrent(t *testing.T) {
 	page, err := os.ReadFile(requestsPage)
@@ -32,7 +32,7 @@ func TestRequestTableIsCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(page) != want {
-		t.Error("docs/kafka.md is out of date: go test ./cluster/gateway/kafka -run RequestTable -rewrite")
+		t.Error("docs/clients/kafka.md is out of date: go test ./cluster/gateway/kafka -run RequestTable -rewrite")
 	}
 }
 

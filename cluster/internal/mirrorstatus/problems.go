@@ -183,7 +183,7 @@ func lossProblems(topics []topic) (all []mirror.Problem) {
 		all = append(all, mirror.Problem{
 			Kind:   mirror.ProblemBeyondCut,
 			What:   fmt.Sprintf("the source has %s of %s beyond the cut", count(beyond, "offset"), topicNames(written)),
-			Remedy: "stop the producers that still write there, and save those records as docs/mirrors.md says",
+			Remedy: "stop the producers that still write there, and save those records as docs/operate/mirrors.md says",
 		})
 	}
 	return all

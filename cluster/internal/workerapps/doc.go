@@ -1,5 +1,5 @@
 // Package workerapps runs applications of virtual actors whose handlers are in workers: processes in any language that connect to a
-// node. docs/worker-protocol.md describes what they see.
+// node. docs/process/worker-protocol.md describes what they see.
 //
 //	Work → validate, authorize → decide → store the definition → package dispatch serves the stream
 //	the metadata changes → refresh → a revision for each application → the reconciler runs its topology on every node

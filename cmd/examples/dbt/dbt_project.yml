@@ -1,4 +1,4 @@
-# A dbt project over a captured PostgreSQL database. docs/dbt.md runs it step by step.
+# A dbt project over a captured PostgreSQL database. docs/start/dbt.md runs it step by step.
 name: store
 profile: store
 flags:

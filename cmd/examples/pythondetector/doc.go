@@ -8,5 +8,5 @@
 //	millstream dev --connect-program 'detector=python3 detector.py'
 //	millstream connect create detector.json
 //
-// Such a program loses its memory in a crash. For durable state use a worker: see docs/python.md and cmd/examples/detectors.
+// Such a program loses its memory in a crash. For durable state use a worker: see docs/process/python.md and cmd/examples/detectors.
 package main

@@ -8,7 +8,7 @@
 // origin, and the customer's queue continues. The job logs each failure to standard error.
 //
 // Use this where the order within a key matters, or the server is Kafka. Independent tasks need no topology: client.Queue
-// distributes them to any number of workers, with retries, delays and dead letters (docs/queues.md).
+// distributes them to any number of workers, with retries, delays and dead letters (docs/clients/queues.md).
 //
 //	go run ./cmd/examples/taskqueue -address localhost:9092
 package main

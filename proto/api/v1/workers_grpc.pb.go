@@ -28,7 +28,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Workers runs the handlers of virtual actors in processes outside the cluster. The cluster runs the tasks and keeps the state.
-// docs/worker-protocol.md describes the protocol.
+// docs/process/worker-protocol.md describes the protocol.
 type WorkersClient interface {
 	// Work is the stream of one worker, to any one node. The worker sends `register`, and then results and heartbeats. The stream
 	// ends with OK after a drain that the worker asked for, and otherwise with a status: reconnect if it is retryable.
@@ -73,7 +73,7 @@ func (c *workersClient) RemoveApp(ctx context.Context, in *RemoveAppRequest, opt
 // for forward compatibility.
 //
 // Workers runs the handlers of virtual actors in processes outside the cluster. The cluster runs the tasks and keeps the state.
-// docs/worker-protocol.md describes the protocol.
+// docs/process/worker-protocol.md describes the protocol.
 type WorkersServer interface {
 	// Work is the stream of one worker, to any one node. The worker sends `register`, and then results and heartbeats. The stream
 	// ends with OK after a drain that the worker asked for, and otherwise with a status: reconnect if it is retryable.

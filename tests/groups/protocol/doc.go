@@ -7,7 +7,7 @@
 //	== fencing                                        a script, with a group and topics of its own
 //	a join RackID=r1                                  member a sends a request on its own connection
 //	  -> MemberID=a MemberEpoch=higher                Kafka's response
-//	  != ErrorCode=INVALID_REQUEST # why              Millstream's response where it differs; docs/kafka.md lists these
+//	  != ErrorCode=INVALID_REQUEST # why              Millstream's response where it differs; docs/clients/kafka.md lists these
 //
 // Requests and fields have kmsg's names. An argument sets every field of that name, at any depth. A list of structures gets one
 // element if an argument names a field in it, or as many as "one" or "two" says. Group, member and topic default to $g, the sender

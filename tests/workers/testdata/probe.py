@@ -71,7 +71,7 @@ if not arguments.drop_mirror:
 
 @app.actor
 def greedy(ctx: Context[bytes], limit: str) -> None:
-    """Goes up to a limit of docs/actors.md and docs/worker-protocol.md."""
+    """Goes up to a limit of docs/process/actors.md and docs/process/worker-protocol.md."""
     match limit:
         case "state":
             ctx.state = bytes(900 << 10)

@@ -236,7 +236,7 @@ func TestAnyChain(t *testing.T) {
 
 // Goal: the page names every transform and every setting. Method: look for each.
 func TestPage(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/connect-transforms.md")
+	page, err := os.ReadFile("../../../docs/connect/transforms.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ type outcome struct {
 	ours, kafka string
 }
 
-// difference is one that is meant. docs/connect-transforms.md lists them.
+// difference is one that is meant. docs/connect/transforms.md lists them.
 type difference struct {
 	name   string
 	covers func(outcome) bool

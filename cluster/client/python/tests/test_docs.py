@@ -12,7 +12,7 @@ from millstream import ActorOptions, Context
 from millstream.testing import Driver
 
 ROOT = PACKAGE.parents[2]
-MANUAL = "".join((ROOT / f"docs/{page}.md").read_text() for page in ("python", "python-formats"))
+MANUAL = "".join((ROOT / f"docs/process/{page}.md").read_text() for page in ("python", "python-formats"))
 
 
 def blocks(text: str) -> list[str]:

@@ -29,7 +29,7 @@ func TestTheManual(t *testing.T) {
 	c := withRegistry()
 	c.AutoCreateTopics = true
 	m := start(t, c)
-	page, err := os.ReadFile("../../../../docs/rest-proxy.md")
+	page, err := os.ReadFile("../../../../docs/clients/rest-proxy.md")
 	check(t, err)
 	script := `curl() { command curl -q --noproxy '*' -fsS "$@"; }` + "\n"
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, -1) {

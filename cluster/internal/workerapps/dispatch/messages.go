@@ -32,7 +32,7 @@ type cpuSample struct {
 
 // violation is the error that ends the stream of a worker that does not follow the protocol.
 func violation(err error) error {
-	return fault.New(fault.InvalidRequest, "protocol violation: %v", err).WithHint("see docs/worker-protocol.md")
+	return fault.New(fault.InvalidRequest, "protocol violation: %v", err).WithHint("see docs/process/worker-protocol.md")
 }
 
 // ReadRegistration waits for the first message of a stream.

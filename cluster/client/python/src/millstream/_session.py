@@ -1,4 +1,4 @@
-"""One stream of the worker protocol (docs/worker-protocol.md)."""
+"""One stream of the worker protocol (docs/process/worker-protocol.md)."""
 
 import dataclasses
 import queue

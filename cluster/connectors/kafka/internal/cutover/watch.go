@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	beyondTheCut = "docs/mirrors.md#records-beyond-the-cut"
+	beyondTheCut = "docs/operate/mirrors.md#records-beyond-the-cut"
 	// searchBytes is what one look fetches of a partition that has grown, in search of a record.
 	searchBytes = 64 << 10
 	// reversalInterval is shorter than any way back that copies a record.

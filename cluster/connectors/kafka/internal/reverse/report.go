@@ -79,7 +79,7 @@ func (p *partition) trouble(mirrorName string) trouble {
 			where = ""
 		}
 		t.reason += fmt.Sprintf(", so the copy back has stopped%s. If its clients have moved back, or the way back is not "+
-			"needed, run `millstream mirror promote %s %s --end-reverse --force`; else see docs/mirrors.md#records-beyond-the-cut",
+			"needed, run `millstream mirror promote %s %s --end-reverse --force`; else see docs/operate/mirrors.md#records-beyond-the-cut",
 			where, mirrorName, p.Topic)
 	}
 	if t = cmp.Or(t, p.failed); t.state != "" {

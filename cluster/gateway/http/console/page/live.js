@@ -3,7 +3,7 @@ import {ApiError, lines, persist} from './api.js';
 import {redraw} from './dom.js';
 
 /**
- * The state, as docs/live-feed.md describes it.
+ * The state, as docs/reference/live-feed.md describes it.
  * @typedef {{lag?: number, lag_since_ms?: number, lag_state?: 'behind' | 'blocked' | 'stalled' | 'inactive'}} Lagging
  * @typedef {{degraded?: number, degraded_reason?: string}} Degraded
  * @typedef {Lagging & {rate: number, internal?: boolean}} Edge

@@ -1,4 +1,4 @@
-// Requests to the SQL routes, which docs/sql-http.md describes.
+// Requests to the SQL routes, which docs/sql/http.md describes.
 import {ApiError, linesOf, request, send, watch} from './api.js';
 
 /**
