@@ -35,16 +35,18 @@ func BuiltIn() []connect.Transform {
 // trimming trims the spaces around the values of settings, as Kafka does.
 func trimming(t connect.Transform) connect.Transform {
 	build := t.New
-	t.New = func(c connect.Config) (connect.Step, []connect.Problem) {
-		c = c.Below("")
-		for _, k := range t.Keys {
-			if v, set := c[k.Name]; set && k.Type == connect.String {
-				c[k.Name] = strings.TrimSpace(v)
-			}
-		}
-		return build(c)
-	}
+	t.New = func(c connect.Config) (connect.Step, []connect.Problem) { return build(trimmed(t.Keys, c)) }
 	return t
+}
+
+func trimmed(keys []connect.Key, c connect.Config) connect.Config {
+	c = c.Below("")
+	for _, k := range keys {
+		if v, set := c[k.Name]; set && k.Type == connect.String {
+			c[k.Name] = strings.TrimSpace(v)
+		}
+	}
+	return c
 }
 
 // sided is a kind of transform that works on the key or on the value.

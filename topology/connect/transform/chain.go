@@ -18,7 +18,8 @@ type Chain struct{ links []link }
 type link struct {
 	alias  string
 	step   connect.Step
-	when   test // nil: always
+	moves  mover // nil unless the step moves the fields of values
+	when   test  // nil: always
 	negate bool
 }
 
@@ -47,11 +48,12 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	if c == nil || len(c.links) == 0 {
 		return true, nil
 	}
-	before := *r
+	before, columns := *r, newTracer(r)
 	for _, l := range c.links {
 		if l.when != nil && l.when(r) == l.negate {
 			continue
 		}
+		was := r.Value
 		if keep, err = l.step(r); err != nil {
 			*r = before
 			return false, fmt.Errorf("transform %s: %w", l.alias, err)
@@ -59,8 +61,9 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		if !keep {
 			return false, nil
 		}
+		columns.follow(was, r.Value, l.moves)
 	}
-	followTypes(r, before.Value)
+	columns.rewrite(r)
 	return true, nil
 }
 
@@ -119,6 +122,9 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 	c, more := connect.Settle(kind.Keys, c)
 	if len(more) == 0 {
 		l.step, more = kind.New(c)
+	}
+	if len(more) == 0 {
+		l.moves = moverOf(kind.Name, trimmed(kind.Keys, c))
 	}
 	return l, append(problems, more...)
 }

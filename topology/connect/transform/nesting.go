@@ -44,14 +44,21 @@ var hoistField = sided{
 	keys: []connect.Key{{Name: "field", Required: true, Doc: "the name of the field"}, syntaxKey},
 }
 
-func newHoistField(c connect.Config) (edit, []connect.Problem) {
+func hoistPath(c connect.Config) ([]string, []connect.Problem) {
 	fields, problems := fieldsOf(c, "field", c["field"])
+	switch {
+	case problems != nil:
+		return nil, problems
+	case fields[0].literal != nil:
+		return fields[0].literal, nil
+	}
+	return fields[0].path, nil
+}
+
+func newHoistField(c connect.Config) (edit, []connect.Problem) {
+	path, problems := hoistPath(c)
 	if problems != nil {
 		return nil, problems
-	}
-	path := fields[0].path
-	if fields[0].literal != nil {
-		path = fields[0].literal
 	}
 	schema := derived(func(s *data.Schema) (*data.Schema, error) {
 		for _, step := range slices.Backward(path) {
@@ -125,6 +132,14 @@ func (f *flattening) below(name string) string {
 		return ""
 	}
 	return name + f.delimiter
+}
+
+// name returns the flat name of a nested field.
+func (f *flattening) name(path []string) (name string) {
+	for _, step := range path {
+		name = f.below(name) + step
+	}
+	return name
 }
 
 func (f *flattening) object(o data.Object, prefix string) error {

@@ -30,8 +30,11 @@ func dropped(s *shape) { s.drop = true }
 func kept(s *shape)    { s.keep = true }
 
 func newReplaceField(c connect.Config) (edit, []connect.Problem) {
-	var rules []rule
-	var problems []connect.Problem
+	rules, problems := replaceRules(c)
+	return reshaping(rules, defaultsOf(c)), problems
+}
+
+func replaceRules(c connect.Config) (rules []rule, problems []connect.Problem) {
 	add := func(key string, mark func(*shape), names ...string) {
 		fields, more := fieldsOf(c, key, names...)
 		for _, f := range fields {
@@ -50,7 +53,7 @@ func newReplaceField(c connect.Config) (edit, []connect.Problem) {
 		}
 		add("renames", func(s *shape) { s.name = to }, from)
 	}
-	return reshaping(rules, defaultsOf(c)), problems
+	return rules, problems
 }
 
 // shape holds the rules for a field and its nested fields.
@@ -105,16 +108,51 @@ func (s *shape) of(name string, hasFields, all bool) (*shape, string) {
 	return field, name
 }
 
+// path returns the new path of a field of tree, or nil if it is dropped or overwritten.
+func (s *shape) path(tree any, old []string) []string {
+	path, all := make([]string, len(old)), !s.keepsBelow
+	for i, name := range old {
+		members, _ := tree.(data.Object)
+		at := index(members, name)
+		if at < 0 {
+			return nil
+		}
+		rules, newName := s.ofMember(members[at], all)
+		overwrites := func(later data.Member) bool {
+			rules, name := s.ofMember(later, all)
+			return rules != nil && name == newName
+		}
+		if rules == nil || slices.ContainsFunc(members[at+1:], overwrites) {
+			return nil
+		}
+		s, tree, path[i], all = rules, members[at].Value, newName, all || rules.keep
+	}
+	return path
+}
+
+func (s *shape) ofMember(m data.Member, all bool) (*shape, string) {
+	_, isObject := m.Value.(data.Object)
+	return s.of(m.Name, isObject, all)
+}
+
+// shapes returns shapeIn for the rules. Only a value that has a field with dots in its name needs a shape of its own.
+func shapes(rules []rule) func(data.Value) *shape {
+	usual := shapeIn(data.Value{}, rules)
+	return func(v data.Value) *shape {
+		if slices.ContainsFunc(rules, func(r rule) bool { return len(r.field.in(v)) < len(r.field.path) }) {
+			return shapeIn(v, rules)
+		}
+		return usual
+	}
+}
+
 func reshaping(rules []rule, d defaults) edit {
-	usual, schemas := shapeIn(data.Value{}, rules), cache[*data.Schema]{}
+	shapeOf, schemas := shapes(rules), cache[*data.Schema]{}
 	return func(v data.Value, _ *connect.Record) (out data.Value, err error) {
 		if _, err := object(v); err != nil {
 			return v, err
 		}
-		s := usual
-		if slices.ContainsFunc(rules, func(r rule) bool { return len(r.field.in(v)) < len(r.field.path) }) {
-			s = shapeIn(v, rules)
-		}
+		s := shapeOf(v)
 		if v.Schema != nil {
 			out.Schema, err = schemas.get(v.Schema, func() (*data.Schema, error) { return s.schema(v.Schema, false, !s.keepsBelow) })
 		}

@@ -143,3 +143,25 @@ func TestSchemas(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Goal: ms-types names the field into which an expression has copied bytes, and not one with equal text or a computed value.
+func TestCopiedBytesKeepTheirType(t *testing.T) {
+	for settings, want := range map[string]string{
+		"set.pic=value.b":       `{"b":"bytes","pic":"bytes"}`,
+		"set.pic=value.t":       `{"b":"bytes"}`,
+		"set.b=upper(value.b)":  "",
+		"set.t=value.b + 'end'": `{"b":"bytes"}`,
+	} {
+		chain, _ := chainOf(settings)
+		headers := []record.Header{{Key: "ms-types", Value: []byte(`{"b":"bytes"}`)}}
+		r := connect.Record{Topic: "in", Value: parsed(t, `{"b":"aP8Q","t":"aP8Q"}`), Headers: headers}
+		_, err := chain.Apply(&r)
+		var got string
+		for _, h := range r.Headers {
+			got += string(h.Value)
+		}
+		if err != nil || got != want {
+			t.Errorf("%s: got %s, %v, want %s", settings, got, err, want)
+		}
+	}
+}
