@@ -1,0 +1,85 @@
+{{/* Rejects values that the schema allows, but that would not work or would have no effect. */}}
+{{- define "millstream.check" -}}
+{{- $v := .Values -}}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" (include "millstream.name" .)) -}}
+  {{- fail "the release's name is not up to 40 lowercase letters, digits and hyphens, starting with a letter: set the value name" -}}
+{{- end -}}
+{{- if eq (int $v.nodes) 2 -}}
+  {{- fail "nodes: 2 is no safer than 1, since both have to be up: use 1, or 3 and more" -}}
+{{- end -}}
+{{- if lt (include "millstream.mebibytes" $v.resources.limits.memory | atoi) 512 -}}
+  {{- fail "resources.limits.memory is less than the 512Mi that a node needs" -}}
+{{- end -}}
+{{- if lt (include "millstream.mebibytes" $v.storage.size | atoi) 1024 -}}
+  {{- fail "storage.size is less than the 1024Mi that a node needs" -}}
+{{- end -}}
+{{- range $key, $_ := include "millstream.selector" . | fromYaml -}}
+  {{- if hasKey $v.podLabels $key }}{{ fail (printf "podLabels: the chart sets %s" $key) }}{{ end -}}
+{{- end -}}
+{{- include "millstream.checkSecurity" . -}}
+{{- include "millstream.checkStores" . -}}
+{{- include "millstream.checkRestore" . -}}
+{{- end }}
+
+{{- define "millstream.checkSecurity" -}}
+{{- $v := .Values -}}
+{{- $monitor := $v.monitoring.serviceMonitor -}}
+{{- if not $v.security.enabled -}}
+  {{- if $v.external.domain -}}
+    {{- fail "external.domain opens Kafka beyond the network of the pods, so it needs security.enabled" -}}
+  {{- end -}}
+  {{- if or $v.security.certificateSecret $v.security.issuer.name $v.security.adminSecret $v.security.clientCASecret -}}
+    {{- fail "security names a Secret or an issuer, but the listeners would be open: set security.enabled" -}}
+  {{- end -}}
+{{- else if and $monitor.enabled (not $monitor.credentialsSecret) -}}
+  {{- fail "with security.enabled, metrics need authentication: set monitoring.serviceMonitor.credentialsSecret" -}}
+{{- end -}}
+{{- end }}
+
+{{- define "millstream.checkStores" -}}
+{{- $v := .Values -}}
+{{- if and (not $v.backup.url) (or $v.backup.interval $v.backup.keep $v.backup.keepFor) -}}
+  {{- fail "backup has a schedule, but no location: set backup.url" -}}
+{{- end -}}
+{{- if and $v.s3.role $v.s3.credentialsSecret -}}
+  {{- fail "s3.role and s3.credentialsSecret exclude each other" -}}
+{{- end -}}
+{{- /* Elsewhere a folder is read-only, or ends with its pod, or is on the volume whose loss a backup should outlast. */ -}}
+{{- range $key := list "objectStore" "backup" "restore" -}}
+  {{- $folder := (get $v $key).url | default "" | trimPrefix "file://" -}}
+  {{- $mounted := not (hasPrefix "/" $folder) -}}
+  {{- range $v.volumeMounts -}}
+    {{- $mounted = or $mounted (hasPrefix (printf "%s/" (clean .mountPath)) (printf "%s/" (clean $folder))) -}}
+  {{- end -}}
+  {{- if not $mounted -}}
+    {{- fail (printf "%s.url is a folder outside of volumeMounts: mount a volume that all pods share, or use s3://" $key) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A restore leaves an existing cluster as it is, so asking for one there must fail. `helm template` looks nothing up. */}}
+{{- define "millstream.checkRestore" -}}
+{{- $r := .Values.restore -}}
+{{- $name := include "millstream.name" . -}}
+{{- $set := and $r.url (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+{{- if not $r.url -}}
+  {{- if or $r.id $r.exclude $r.allowPartial $r.local $r.noExpiry }}{{ fail "restore has options, but no restore.url" }}{{ end -}}
+{{- else if include "millstream.earlyImage" . -}}
+  {{- fail "restore.url needs an image after 0.3.0" -}}
+{{- else if $set -}}
+  {{- $before := "" -}}
+  {{- range $set.spec.template.spec.initContainers }}{{ if eq .name "restore" }}{{ $before = toJson .args }}{{ end }}{{ end -}}
+  {{- /* Other options may follow a restore that has failed. */ -}}
+  {{- if or (not $before) (and $set.status.readyReplicas (ne $before (include "millstream.restoreArgs" .))) -}}
+    {{- fail (printf "restore: the cluster %s exists, so nothing would be restored: install a new release" $name) -}}
+  {{- end -}}
+{{- else -}}
+  {{- range $i := until (int .Values.nodes) -}}
+    {{- $claim := printf "data-%s-%d" $name $i -}}
+    {{- /* A StatefulSet labels its claims. One without the label was made by hand, to give the first pod more room. */ -}}
+    {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim | dig "metadata" "labels" "app.kubernetes.io/instance" "" -}}
+      {{- fail (printf "restore: the volume claim %s is left from an earlier cluster, which would start instead: use another name" $claim) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}

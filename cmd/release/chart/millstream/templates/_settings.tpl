@@ -1,0 +1,122 @@
+{{/*
+A node gets all its settings as variables, so that the init containers and the commands of kubectl exec have them too.
+
+The templates below fill a dict, .to, from the name of a variable to its value. The chart's own come first. The values settings and env
+add to them, and fail rather than replace one.
+*/}}
+{{- define "millstream.env" -}}
+{{- $variables := dict -}}
+{{- include "millstream.listenerVariables" (dict "root" . "to" $variables) -}}
+{{- include "millstream.securityVariables" (dict "root" . "to" $variables) -}}
+{{- include "millstream.storeVariables" (dict "root" . "to" $variables) -}}
+{{- include "millstream.settingVariables" (dict "settings" .Values.settings "above" "" "to" $variables) -}}
+- name: POD_NAME
+  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+- name: MILLSTREAM_RACK
+  {{- if eq .Values.rack "machine" }}
+  valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+  {{- else }}
+  valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+  {{- end }}
+{{- range $name, $value := $variables }}
+- {name: {{ $name }}, value: {{ toJson $value }}}
+{{- end }}
+{{- with .Values.s3.credentialsSecret }}
+{{- range $key := list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+- name: {{ $key }}
+  valueFrom: {secretKeyRef: {name: {{ toJson $.Values.s3.credentialsSecret }}, key: {{ $key }}}}
+{{- end }}
+{{- end }}
+{{- range .Values.env }}
+{{- if or (hasKey $variables .name) (has .name (list "POD_NAME" "MILLSTREAM_RACK")) }}
+  {{- fail (printf "env: %s is set already, by the chart or by another value" .name) }}
+{{- end }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "millstream.listenerVariables" -}}
+{{- $v := .root.Values -}}
+{{- $pod := printf "$(POD_NAME).%s" (include "millstream.domain" .root) -}}
+{{- $_ := set .to "MILLSTREAM_DATA" "/var/lib/millstream" -}}
+{{- $_ = set .to "GOMEMLIMIT" (printf "%dMiB" (div (mul (include "millstream.mebibytes" $v.resources.limits.memory) 3) 4)) -}}
+{{- range $listener, $port := dict "KAFKA" 9092 "GRPC" 7070 "NATS" 4222 "LINK" 7080 -}}
+  {{- $_ = set $.to (printf "MILLSTREAM_%s_LISTEN" $listener) (printf "0.0.0.0:%d" $port) -}}
+  {{- $_ = set $.to (printf "MILLSTREAM_%s_ADVERTISE" $listener) (printf "%s:%d" $pod $port) -}}
+{{- end -}}
+{{- $_ = set .to "MILLSTREAM_POSTGRES_LISTEN" (ternary "0.0.0.0:5432" "" $v.postgres.enabled) -}}
+{{- /* Commands connect to these two, by a name that the certificate has. The node's own HTTP address is an argument, which overrides. */ -}}
+{{- $_ = set .to "MILLSTREAM_ADDR" (printf "%s:7070" $pod) -}}
+{{- $_ = set .to "MILLSTREAM_HTTP_LISTEN" (printf "%s:8080" $pod) -}}
+{{- /* With any name allowed, a web page could reach the node through a forwarded port. */ -}}
+{{- $hosts := list (include "millstream.serviceHosts" .root) $pod (printf "%s.%s" $pod $v.clusterDomain) -}}
+{{- $_ = set .to "MILLSTREAM_HTTP_HOSTS" (concat $hosts $v.httpHosts | join ",") -}}
+{{- /* Further pods join the first three, so a cluster grows without a restart. A single node would wait for the others. */ -}}
+{{- $_ = set .to "MILLSTREAM_JOIN" (include "millstream.addresses" (list .root (ternary 3 0 (ge (int $v.nodes) 3)) 7080)) -}}
+{{- with $v.external.domain -}}
+  {{- $_ = set $.to "MILLSTREAM_KAFKA_LISTENERS" "external=0.0.0.0:9094" -}}
+  {{- $_ = set $.to "MILLSTREAM_KAFKA_ADVERTISED_LISTENERS" (printf "external=$(POD_NAME).%s:9094" .) -}}
+{{- end -}}
+{{- end }}
+
+{{- define "millstream.securityVariables" -}}
+{{- $security := .root.Values.security -}}
+{{- $_ := set .to "MILLSTREAM_LINK_SECRET_FILE" "/etc/millstream/link/link.secret" -}}
+{{- $_ = set .to "MILLSTREAM_INSECURE" (toJson (not $security.enabled)) -}}
+{{- if $security.enabled -}}
+  {{- $_ = set .to "MILLSTREAM_TLS_CERT" "/etc/millstream/tls/tls.crt" -}}
+  {{- $_ = set .to "MILLSTREAM_TLS_KEY" "/etc/millstream/tls/tls.key" -}}
+  {{- $_ = set .to "MILLSTREAM_SECURITY_ADMIN" "file:/etc/millstream/admin/admin.password" -}}
+  {{- $_ = merge .to (include "millstream.clientVariables" . | fromYaml) -}}
+{{- end -}}
+{{- if $security.clientCASecret -}}
+  {{- $_ = set .to "MILLSTREAM_TLS_CLIENT_CA" "/etc/millstream/client-ca/ca.crt" -}}
+{{- end -}}
+{{- end }}
+
+{{/* How commands authenticate: those of kubectl exec, and that of the hook. */}}
+{{- define "millstream.clientVariables" -}}
+MILLSTREAM_TLS_CA: /etc/millstream/tls/ca.crt
+MILLSTREAM_USER: admin
+MILLSTREAM_PASSWORD_FILE: /etc/millstream/admin/admin.password
+{{- end }}
+
+{{- define "millstream.storeVariables" -}}
+{{- $v := .root.Values -}}
+{{- range $name, $value := dict
+      "OBJECT_STORE_URL" $v.objectStore.url
+      "OBJECT_STORE_KEY_FILE" (and $v.objectStore.keySecret "/etc/millstream/object-keys/object.keys")
+      "S3_ENDPOINT" $v.s3.endpoint "S3_REGION" $v.s3.region "S3_ROLE" $v.s3.role
+      "BACKUP_URL" $v.backup.url "BACKUP_INTERVAL" $v.backup.interval "BACKUP_KEEP" $v.backup.keep "BACKUP_KEEP_FOR" $v.backup.keepFor -}}
+  {{- if $value }}{{ $_ := set $.to (printf "MILLSTREAM_%s" $name) (include "millstream.literal" $value) }}{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Adds .settings, which may be nested. .above is the part of the key before them. */}}
+{{- define "millstream.settingVariables" -}}
+{{- range $name, $value := .settings -}}
+  {{- $key := print $.above $name -}}
+  {{- $variable := printf "MILLSTREAM_%s" ($key | replace "." "_" | upper) -}}
+  {{- if kindIs "map" $value -}}
+    {{- include "millstream.settingVariables" (dict "settings" $value "above" (print $key ".") "to" $.to) -}}
+  {{- else if or (hasKey $.to $variable) (has $key (list "rack" "listen" "link.secret" "secure" "secure_dir")) -}}
+    {{- fail (printf "settings: %s is set already, by the chart or by another value; `helm show values` lists them" $key) -}}
+  {{- else if and (has $key (list "security.admin" "s3.secret_access_key")) (not (hasPrefix "file:" (toString $value))) -}}
+    {{- fail (printf "settings: whoever sees the pod could read %s: use security.adminSecret or s3.credentialsSecret" $key) -}}
+  {{- else -}}
+    {{- $_ := set $.to $variable (include "millstream.literal" $value) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* The arguments of the init container that restores, as JSON. */}}
+{{- define "millstream.restoreArgs" -}}
+{{- $r := .Values.restore -}}
+{{- $args := list "backup" "restore" (include "millstream.literal" $r.url) "--data=/var/lib/millstream" "--if-new" -}}
+{{- with $r.id }}{{ $args = append $args (print "--id=" (include "millstream.literal" .)) }}{{ end -}}
+{{- range $r.exclude }}{{ $args = append $args (print "--exclude=" (include "millstream.literal" .)) }}{{ end -}}
+{{- range $option, $given := dict "--allow-partial" $r.allowPartial "--local" $r.local "--no-expiry" $r.noExpiry -}}
+  {{- if $given }}{{ $args = append $args $option }}{{ end -}}
+{{- end -}}
+{{ toJson $args }}
+{{- end }}
