@@ -5,7 +5,7 @@
 //	the same where other nodes can join ───────────────▶ testdata/COMMIT-linked….tar.zst
 //	test (every build): Unpack → node → what Fill returned is all there → write more → Close → open again
 //
-// Each format of the data directory has two archives; docs/compatibility.md names the commit that introduced it. An archive is
+// Each format of the data directory has two archives; README.md names the commit that introduced it. An archive is
 // never regenerated from a later commit. A release has four, with every feature: of one node and of a cluster of three.
 // From 0.3.0 on, each also has its object store and a backup, in the folders ObjectsDir and BackupsDir.
 //

@@ -12,14 +12,14 @@ import (
 	"github.com/millstream-io/millstream/proto/promise"
 )
 
-// Goal: users read which commit began a format, and each of those has its archive. Method: the commits in the table of
-// docs/compatibility.md against the names of the archives.
+// Goal: each commit that began a format has its archive. Method: the commits in the table of
+// README.md against the names of the archives.
 func TestDocumentNamesEachFormat(t *testing.T) {
-	text, err := os.ReadFile("../../docs/compatibility.md")
+	text, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "\n## Formats of stored data\n")
+	_, section, _ := strings.Cut(string(text), "\n## The data directory\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var told, have []string
 	for _, row := range regexp.MustCompile("(?m)^\\|[^|]*\\| `([0-9a-f]+)` \\|").FindAllStringSubmatch(section, -1) {
@@ -37,7 +37,7 @@ func TestDocumentNamesEachFormat(t *testing.T) {
 	slices.Sort(told)
 	told = slices.Compact(told) // one commit may have written the samples of several formats
 	if !slices.Equal(told, have) {
-		t.Errorf("docs/compatibility.md names the formats of %q, testdata has those of %q", told, have)
+		t.Errorf("README.md names the formats of %q, testdata has those of %q", told, have)
 	}
 }
 
@@ -83,6 +83,6 @@ func TestFormatsHaveArchives(t *testing.T) {
 	}
 	if got != string(want) {
 		t.Errorf("the newest archive has the formats\n%sand this build writes\n%sAdd an archive (tests/stored/write) and a row in "+
-			"docs/compatibility.md when this format is done, then go test -rewrite", want, got)
+			"README.md when this format is done, then go test -rewrite", want, got)
 	}
 }

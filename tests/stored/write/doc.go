@@ -19,7 +19,7 @@
 //
 // For the next release, add its new features to the constant everything, and their checks to release_test.go. Nothing may expire: give
 // a window, a request id or a time to live a century. Copy the archives to tests/stored/testdata, and add a row to
-// docs/compatibility.md.
+// tests/stored/README.md.
 //
 // # A format
 //
