@@ -239,6 +239,7 @@ func (b *Broker) find(s streamAt, q stream.Find, done func(FoundRecords, error))
 			case len(p.records) == 0:
 				b.find(s, q, done)
 			default:
+				stream.DropRollups(p.records, found.Inert)
 				done(FoundRecords{Records: p.records, More: found.More + int64(len(p.want))}, nil)
 			}
 		})

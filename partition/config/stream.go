@@ -74,6 +74,9 @@ type Stream struct {
 	// Bare is set for the copy of a stream that had no Subjects or no DuplicateWindow, as with sources. Updates give it no default for them.
 	Bare bool `json:"bare,omitempty"`
 
+	// LateRollups says that an update has set AllowRollup, so the log may have rollups for which nobody was authorized. The cluster sets it.
+	LateRollups bool `json:"late_rollups,omitempty"`
+
 	Client json.RawMessage `json:"client,omitempty"` // client settings that the engine stores but does not use
 }
 

@@ -33,6 +33,18 @@ func spellStream(value string) (string, error) {
 	return spelled, nil
 }
 
+// WithLateRollups returns the value of KeyStream for the settings with LateRollups. Error: fault.InvalidConfig if it gets too long.
+func (s Stream) WithLateRollups() (string, error) {
+	s.LateRollups = true
+	var b strings.Builder
+	out := json.NewEncoder(&b)
+	out.SetEscapeHTML(false) // Client stays as it is
+	if err := out.Encode(&s); err != nil {
+		return "", fmt.Errorf("encode %s: %w", KeyStream, err)
+	}
+	return spellStream(b.String())
+}
+
 func readStream(value string) (spelled string, err error) {
 	if len(value) > 8*MaxStreamBytes { // normalizing may shrink it
 		return "", streamTooLong(len(value))

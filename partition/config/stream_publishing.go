@@ -48,7 +48,7 @@ func (s *Stream) RepublishesTo() string {
 // NeedsPublishing reports whether the stream has a setting that a node of 0.3.0 would ignore. Nil has none.
 func (s *Stream) NeedsPublishing() bool {
 	return s != nil && (s.AllowAtomic || s.AllowBatched || s.AllowCounter || s.AllowSchedules || s.FirstSequence > 0 ||
-		s.Transform != nil || s.Republish != nil || s.AdvisoryOwner != nil || s.IsMirror() || s.HasSources() || s.Bare)
+		s.Transform != nil || s.Republish != nil || s.AdvisoryOwner != nil || s.IsMirror() || s.HasSources() || s.Bare || s.LateRollups)
 }
 
 func (s *Stream) checkPublishing() error {

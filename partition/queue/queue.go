@@ -100,6 +100,9 @@ func (q *Queue) ledgers() [4]*ledger { return [...]*ledger{&q.plain, &q.delayed,
 // Config returns the settings with their defaults. They are read-only.
 func (q *Queue) Config() Config { return q.cfg }
 
+// Created returns when the queue was created.
+func (q *Queue) Created() time.Time { return q.created }
+
 // Delivered returns the position after the newest first delivery.
 func (q *Queue) Delivered() Position { return q.delivered }
 

@@ -85,13 +85,15 @@ func (c *Core) align(req ReqID, a *Align) error {
 		at, kept = s.To, kept+int64(s.To-s.From)
 	}
 	at = a.From
+	var end record.Offset // after the last record that is removed
 	for _, s := range append(slices.Clip(a.Kept), Span{a.To, a.To}) {
 		for e, ok := c.index.Next(nil, at); at < s.From && ok && e.Offset < s.From; e, ok = c.index.Next(nil, e.Offset+1) {
 			c.index.Remove(e.Offset)
-			removed.Records++
+			removed.Records, end = removed.Records+1, e.Offset+1
 		}
 		at = s.To
 	}
+	c.noteDeletion(removed.Records, end, "")
 	if lacks := kept - (c.index.Count(nil, a.From) - c.index.Count(nil, a.To)); lacks > 0 {
 		removed.Lacking = &Lacking{Records: lacks, Offsets: c.absent(a.Kept, int(min(lacks, MaxLacking)))}
 	}

@@ -45,13 +45,6 @@ func concernsOnlyOrigin(h record.Header) bool {
 	return h.Key == nats.HeaderStreamSource || strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Nats-Batch-")
 }
 
-// dropInertRollup keeps a header that has removed nothing in the origin from removing records here.
-func (c *Core) dropInertRollup(round *copyRound, r *proposed) {
-	if round.inertRollups && c.rules().AllowRollup {
-		r.setHeader(nats.HeaderRollup, nil)
-	}
-}
-
 // keyOfCopy applies the first transform of the source that matches, and then the stream's own.
 func (c *Core) keyOfCopy(f *feed, subject []byte) ([]byte, error) {
 	if len(f.transforms) == 0 && c.mappings.transform == nil {
@@ -99,7 +92,6 @@ func (c *Core) decideCopy(d *draft, p *publishing, r *proposed) bool {
 	if r.copied, r.scheduler = true, nil; !c.rules().AllowCounter {
 		r.increment = nil
 	}
-	c.dropInertRollup(p.copies, r)
 	if c.isFull(d, r) || !c.prepare(d, p, c.needsOf(r)) {
 		return false
 	}
@@ -108,7 +100,7 @@ func (c *Core) decideCopy(d *draft, p *publishing, r *proposed) bool {
 		return true
 	}
 	err := c.checkCopy(&r.Record)
-	if err == nil && c.rules().AllowRollup && len(header(&r.Record, nats.HeaderRollup)) > 0 {
+	if err == nil && len(c.rollupOf(&r.Record)) > 0 {
 		err = p.copies.noRollups
 	}
 	if err != nil {

@@ -113,8 +113,17 @@ func (c *Core) propose(p *Proposal) proposed {
 
 // measure completes a proposal for a guarded draft.
 func (c *Core) measure(r *proposed) {
-	r.subject, r.rollup = c.subjectOf(&r.Record), header(&r.Record, nats.HeaderRollup)
+	r.subject, r.rollup = c.subjectOf(&r.Record), c.rollupOf(&r.Record)
 	r.bytes = index.StoredBytes(len(r.subject), nats.HeaderBytes(r.Record.Headers), len(r.Record.Value))
+}
+
+// rollupOf returns a record's rollup header, if the index will obey it.
+func (c *Core) rollupOf(r *record.Record) []byte {
+	value := header(r, nats.HeaderRollup)
+	if c.rules().AllowRollup && (bytes.EqualFold(value, []byte("sub")) || bytes.EqualFold(value, []byte("all"))) {
+		return value
+	}
+	return nil
 }
 
 func (c *Core) subjectOf(r *record.Record) string {

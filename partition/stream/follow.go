@@ -53,7 +53,7 @@ func (c *Core) onLoaded(in Loaded) {
 	default:
 		c.again = retry{}
 		c.see(in.View)
-		if err := cmp.Or(c.saver.sort(in.Rows), c.positions.restore(in.Rows)); err != nil {
+		if err := cmp.Or(c.saver.sort(in.Rows), c.deletions.restore(in.Rows), c.positions.restore(in.Rows)); err != nil {
 			c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
 			return
 		}
@@ -69,7 +69,8 @@ func (c *Core) onLoaded(in Loaded) {
 func (c *Core) beginIndex() {
 	x, err := index.New(index.Options{
 		Topic: c.topic, Prefix: c.settings.Prefix, Limits: c.settings.Limits, Start: c.view.LogStart, End: c.view.LastStable, Open: c.cache,
-		MaxSubjects: c.settings.maxSubjects(), StoresGaps: c.settings.StoresGaps,
+		MaxSubjects: c.settings.maxSubjects(), StoresGaps: c.settings.StoresGaps, StoresRollups: c.settings.StoresRollups,
+		LateRollups: c.rules().LateRollups,
 	}, rowsOf(c.saver.index))
 	if err != nil {
 		c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))

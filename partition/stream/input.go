@@ -19,6 +19,7 @@ type Settings struct {
 	Limits        index.Limits   // what the stream keeps
 	MaxBatchBytes int            // max.message.bytes
 	Compacted     bool           // the log drops a record for a newer one of its key
+	TombstonesFor time.Duration  // how long a compacted log keeps a tombstone at least
 	MaxSubjects   int            // that fit into the node's memory; 0: any number
 
 	// Shortage is set while the node is nearly out of memory. It is the error for a new queue, and for a new message id once the
@@ -26,8 +27,9 @@ type Settings struct {
 	Shortage    error
 	ShortageIDs int
 
-	StoresMissed bool // every node reads rows with a queue.Missed
-	StoresGaps   bool // see index.Options
+	StoresMissed  bool // every node reads rows with a queue.Missed
+	StoresGaps    bool // see index.Options
+	StoresRollups bool // likewise
 
 	Mirrored    bool          // only a mirror changes the log
 	Imported    bool          // the log is, or began as, a copy from another cluster or an archive

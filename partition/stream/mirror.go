@@ -69,7 +69,6 @@ func (c *Core) admitMirrored(r *copyRound, copied *proposed, added *additions) (
 	if c.rules().Sealed {
 		return refusalOf(Receipt{Verdict: Sealed})
 	}
-	c.dropInertRollup(r, copied)
 	if copied.Record.Key, err = c.keyOfCopy(r.feed, nats.AppendSubject(nil, r.Prefix, copied.Record.Key)); err != nil {
 		return err
 	}

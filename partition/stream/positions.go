@@ -55,6 +55,7 @@ type position struct {
 	Topic   record.TopicID `json:"topic"`             // that made the secret; a restored copy of a stream has another
 	Next    record.Offset  `json:"next"`              // all records before it are copied, or not to be copied
 	Seen    Reached        `json:"seen"`              // of the origin's log
+	Tally   Tally          `json:"tally,omitzero"`    // of the origin's removals
 	Stopped bool           `json:"stopped,omitempty"` // for good: Notice says why
 	Heard   bool           `json:"heard,omitempty"`   // records that the origin removes from now on are missed
 	Started bool           `json:"started,omitempty"` // it has a record from the start time on
@@ -72,6 +73,7 @@ type position struct {
 	// Shown for noticeFor.
 	Missed   int64     `json:"missed,omitempty"`
 	MissedAt time.Time `json:"missed_at,omitzero"`
+	UnsureAt time.Time `json:"unsure_at,omitzero"` // see Tailed.Unsure
 	Notice   string    `json:"notice,omitempty"`
 	NoticeAt time.Time `json:"notice_at,omitzero"`
 

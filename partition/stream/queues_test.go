@@ -194,9 +194,9 @@ func TestRecords(t *testing.T) {
 	same(t, "log start", w.start, record.Offset(0))
 	for _, c := range []struct{ request, want any }{
 		{Find{By: FindAt, Offset: 0}, fault.RecordNotFound},
-		{Find{By: FindNext, Filters: []string{"s.b"}, Limit: 1}, Found{[]record.Offset{1}, 1}},
-		{Find{By: FindLast, Filters: []string{"s.b"}}, Found{[]record.Offset{3}, 0}},
-		{Find{By: FindLastPerSubject, Limit: 2}, Found{[]record.Offset{2, 3}, 1}},
+		{Find{By: FindNext, Filters: []string{"s.b"}, Limit: 1}, Found{Offsets: []record.Offset{1}, More: 1}},
+		{Find{By: FindLast, Filters: []string{"s.b"}}, Found{Offsets: []record.Offset{3}, More: 0}},
+		{Find{By: FindLastPerSubject, Limit: 2}, Found{Offsets: []record.Offset{2, 3}, More: 1}},
 		{Find{Filters: []string{"s..b"}}, fault.InvalidRequest},
 		{Remove{Offset: 0}, fault.RecordNotFound},
 		{Purge{Filter: "s.b", Keep: 1}, Removed{Records: 1}},

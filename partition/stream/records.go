@@ -64,6 +64,9 @@ func (c *Core) find(req ReqID, q Find) error {
 		}
 	case FindNext:
 		found = c.findNext(filter, q, limit)
+	case FindNextToCopy:
+		found = c.findNext(filter, q, limit)
+		found.Inert, _ = c.inertAmong(found.Offsets)
 	case FindLast:
 		if last, ok := c.index.Last(filter); ok {
 			found.Offsets = []record.Offset{last}
@@ -124,7 +127,9 @@ func (c *Core) purge(req ReqID, p Purge) error {
 		return err
 	}
 	first := c.index.First()
-	c.replySaved(req, Removed{Records: c.index.Purge(filter, p.Before, p.Keep)})
+	records, end := c.index.Purge(filter, p.Before, p.Keep)
+	c.noteDeletion(records, end, p.Filter)
+	c.replySaved(req, Removed{Records: records})
 	// A purge that keeps the oldest record is no reason to trim records that have only expired or been superseded.
 	c.saver.purged = c.saver.purged || c.index.First() > first || filter == nil && p.Before <= 0 && p.Keep <= 0
 	return nil
@@ -137,9 +142,11 @@ func (c *Core) remove(req ReqID, r Remove) error {
 	if err := c.allowed("deletes", c.rules().DenyDelete); err != nil {
 		return err
 	}
+	e, _ := c.index.Get(r.Offset)
 	if !c.index.Remove(r.Offset) {
 		return c.noRecord()
 	}
+	c.noteDeletion(1, r.Offset+1, e.Subject)
 	c.replySaved(req, Removed{Records: 1})
 	return nil
 }

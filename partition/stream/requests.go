@@ -121,12 +121,16 @@ const (
 	FindNext                         // the first from Offset on that pass the filters
 	FindLast                         // the newest that passes them
 	FindLastPerSubject               // the newest of each subject that passes them, as far as it lies from Offset on
+
+	// FindNextToCopy is FindNext for an archive: a rollup that is not known to have acted loses its header. 0.3.0 lacks it.
+	FindNextToCopy
 )
 
 // Found is the response to Find, ascending.
 type Found struct {
 	Offsets []record.Offset
-	More    int64 // that would have come without the limit; FindNext counts them only where Limit is given
+	Inert   []record.Offset // for FindNextToCopy: as in Tailed
+	More    int64           // that would have come without the limit; FindNext counts them only where Limit is given
 }
 
 // Purge removes the records that pass a filter. The response is Removed when that is durable. Error: fault.PolicyViolation where

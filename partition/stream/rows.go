@@ -70,6 +70,7 @@ func (s *saver) sort(rows []state.StateRow) error {
 				return err
 			}
 		case bytes.HasPrefix(row.Key, []byte{keySource}): // for positions.restore
+		case string(row.Key) == string(keyDeletions): // for deletions.restore
 		case named && len(name) > 1 && name[0] == keyQueue:
 			s.loaded[string(name[1:])] = append(s.loaded[string(name[1:])], state.StateRow{Key: key, Value: row.Value})
 		default:
@@ -137,6 +138,7 @@ func (c *Core) gatherIndex() {
 	if !c.index.Unsaved() {
 		return
 	}
+	c.noteExpired()
 	for _, row := range c.index.Changes() {
 		c.saver.rows[string(keyIndex)+string(row.Key)] = row.Value
 		c.saver.index[string(row.Key)] = row.Value

@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/nats/mapping"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -50,8 +51,7 @@ type OriginRead struct {
 	Charged   int           // the bytes of the records, which count towards the owner's quotas
 	Throttled time.Duration // not 0: the owner is over a quota, so there are no records
 
-	InertRollups bool  // the origin ignores nats.HeaderRollup, so any of its writers may have set it
-	NoRollups    error // why the owner may not delete this stream's records
+	NoRollups error // why the owner may not delete this stream's records
 }
 
 // Charge corrects OriginRead.Charged to what a round has cost. Bytes is negative if fewer records were copied than read.
@@ -95,7 +95,6 @@ type feed struct {
 
 	heard       time.Time
 	pending     int64
-	queueMissed int64
 	shrunkSince time.Time
 	trouble     error // of its last read
 	refusal     error // of its next record, by this stream
@@ -108,10 +107,9 @@ type copyRound struct {
 	feed     *feed
 	position *position
 	Tailed
-	inertRollups bool   // see OriginRead
-	noRollups    error  // likewise
-	charge       Charge // what was charged for the records
-	written      int    // the bytes of the copies so far
+	noRollups error  // see OriginRead
+	charge    Charge // what was charged for the records
+	written   int    // the bytes of the copies so far
 
 	read      bool
 	appending record.Offset // for a mirror: the end of the append in flight, or 0
@@ -224,7 +222,7 @@ func (c *Core) done(f *feed) record.Offset {
 
 func (c *Core) ask(f *feed, limit int) {
 	source, done := &f.source, c.done(f)
-	t := Tail{Done: done, From: done, Filters: source.Filters(), Limit: limit, Queue: source.Queue, Seen: f.Seen}
+	t := Tail{Done: done, From: done, Filters: source.Filters(), Limit: limit, Queue: source.Queue, Seen: f.Seen, Tally: f.Tally}
 	if t.Seen != (Reached{}) { // copies that were read from the log again are newer than the row, and of the same term
 		t.Seen.End = max(t.Seen.End, done)
 	}
@@ -253,7 +251,7 @@ func (c *Core) onOriginRead(in OriginRead) {
 	}
 	f, r := s.feeds[i], s.round
 	if f.asked = 0; r != nil && r.feed == f {
-		s.round, r.inertRollups, r.noRollups, r.charge = nil, in.InertRollups, in.NoRollups, Charge{f.source.Owner, in.Charged}
+		s.round, r.noRollups, r.charge = nil, in.NoRollups, Charge{f.source.Owner, in.Charged}
 	} else {
 		r = nil
 	}
@@ -309,6 +307,7 @@ func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
 	isNew := !f.Origin.IsZero() || fault.CodeOf(f.trouble) == fault.UnknownTopicOrPartition // so all its records are expected
 	f.Unsearched = f.Origin.IsZero() && !f.Mirror && c.index.End() > neverWrittenBefore(c.rules())
 	f.Origin, f.Next, f.Seen, f.Heard, f.Started, f.Inherited = origin, 0, Reached{}, isNew && f.source.StartTime == nil, false, false
+	f.Tally = Tally{}
 	c.retag(f.position)
 	f.savedAt, f.pending, f.refusal, f.heard, f.again = c.positions.demandSave(f.position), 0, nil, time.Time{}, retry{}
 	return nil
@@ -341,42 +340,60 @@ func (c *Core) onDiverged(f *feed, end record.Offset) {
 	f.Next, f.Seen, f.pending, f.savedAt = min(f.Next, end), Reached{}, 0, c.positions.demandSave(f.position)
 }
 
-// onTailed takes a response of the feed's origin. r is nil unless it is that of a round.
-func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
+// warn takes what a response has missed or changed, and reports whether the feed has a warning that it did not have.
+func (c *Core) warn(f *feed, a *Tailed) (isNew bool) {
 	if a.Missed > 0 && (f.Heard || f.Inherited || f.source.StartSequence > 0) {
-		if !c.isRecent(f.MissedAt) {
+		if isNew = !c.isRecent(f.MissedAt); isNew {
 			f.Missed = 0
 			c.out.CopyWarnings = append(c.out.CopyWarnings, fmt.Sprintf("stream %s has removed messages before they were copied", f.source.Name))
 		}
 		f.Missed, f.MissedAt = f.Missed+a.Missed, c.wall.UTC()
 		c.positions.touch(f.position)
 	}
+	if a.Unsure {
+		isNew, f.UnsureAt = isNew || !c.isRecent(f.UnsureAt), c.wall.UTC()
+		c.positions.touch(f.position)
+	}
+	return isNew
+}
+
+// onTailed takes a response of the feed's origin. r is nil unless it is that of a round.
+func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
+	warned := c.warn(f, &a)
 	if f.Replace && c.sourcing.built { // so the sources that it replaces are retired
 		c.compareWithReplaced(f, a)
 	}
-	if a.Seen.Term != f.Seen.Term { // nothing is copied from a term that the next incarnation would not know
+	if warned || a.Seen.Term != f.Seen.Term { // nothing is copied past a warning, or from a term, that the next incarnation would not know
 		f.savedAt = c.positions.demandSave(f.position)
 		a.Unread()
 	}
-	if !f.Heard || f.Inherited || f.Seen != a.Seen {
-		f.Heard, f.Inherited, f.Seen = true, false, a.Seen
+	if !f.Heard || f.Inherited || f.Seen != a.Seen || f.Tally != a.Tally {
+		f.Heard, f.Inherited, f.Seen, f.Tally = true, false, a.Seen, a.Tally
 		c.positions.touch(f.position)
 	}
-	f.heard, f.shrunkSince, f.pending, f.queueMissed = c.now, time.Time{}, a.Pending+int64(len(a.Records)), a.QueueMissed
+	f.heard, f.shrunkSince, f.pending = c.now, time.Time{}, a.Pending+int64(len(a.Records))
 	if r == nil || len(a.Records) == 0 {
 		if r != nil {
 			c.settleCharge(r, 0)
 		}
-		if c.moveTo(f.position, a.Next, false); f.pending == 0 {
+		if c.moveFeed(f, a.Next, false); f.pending == 0 {
 			f.refusal, f.again, f.logged, f.slowed = nil, retry{}, "", false
 		}
 		return
 	}
-	c.moveTo(f.position, a.Records[0].Offset, false)
+	c.moveFeed(f, a.Records[0].Offset, false)
 	r.Tailed, r.read, c.sourcing.round = a, true, r
 	if !f.Mirror {
 		c.queueCopies(r)
 	}
+}
+
+// moveFeed moves a feed's position ahead. A queue is told only of saved positions, so a floor beyond the position is somebody else's work.
+func (c *Core) moveFeed(f *feed, next record.Offset, copied bool) {
+	if next > f.Next && f.source.Queue != "" {
+		f.savedAt = c.positions.demandSave(f.position)
+	}
+	c.moveTo(f.position, next, copied)
 }
 
 // endRound moves the position past the first records of a round. err says why the next one was not copied.
@@ -385,7 +402,7 @@ func (c *Core) endRound(r *copyRound, copied int, err error) {
 	if copied < len(r.Records) {
 		next = r.Records[copied].Offset
 	}
-	c.moveTo(r.position, next, copied > 0)
+	c.moveFeed(f, next, copied > 0)
 	c.settleCharge(r, copied)
 	c.sourcing.round, f.pending = nil, r.Pending+int64(len(r.Records)-copied)
 	f.slowed = f.slowed && f.pending > 0
@@ -430,13 +447,18 @@ func (c *Core) problemOf(f *feed) string {
 	if c.isRecent(f.NoticeAt) || f.Stopped {
 		problems = append(problems, f.NoticeAt.Format(time.RFC3339)+": "+f.Notice)
 	}
-	missed := f.queueMissed
 	if c.isRecent(f.MissedAt) {
-		missed = max(missed, f.Missed)
+		remedy := "raise its limits, and wait for a lag of 0 before a purge or a deletion"
+		if f.source.Queue != "" {
+			remedy += fmt.Sprintf("; let nothing else use, reset or replace consumer %s", f.source.Queue)
+		}
+		problems = append(problems, fmt.Sprintf("stream %s has removed up to %d messages before they were copied; %s", f.source.Name, f.Missed,
+			remedy))
 	}
-	if missed > 0 {
-		problems = append(problems, fmt.Sprintf("stream %s has removed up to %d messages before they were copied; raise its limits",
-			f.source.Name, missed))
+	if c.isRecent(f.UnsureAt) {
+		problems = append(problems, fmt.Sprintf("stream %s has no record of whether its older rollups, such as those from release 0.3.0, "+
+			"were allowed, so their copies lack the header %s and have removed nothing here; purge any messages that they should replace",
+			f.source.Name, nats.HeaderRollup))
 	}
 	return strings.Join(problems, ". ")
 }

@@ -146,7 +146,9 @@ func TestCopiedRollups(t *testing.T) {
 	} {
 		c.rules.AllowRollup = true
 		s := caughtUp(c.rules)
-		s.amend = func(_ ReadOrigin, in *OriginRead) { in.InertRollups, in.NoRollups = c.inert, c.denial }
+		s.amend = func(_ ReadOrigin, in *OriginRead) { in.NoRollups = c.denial }
+		s.origins["a"].configure(settingsOf(&config.Stream{AllowRollup: !c.inert}))
+		s.pass(time.Second)
 		s.origins["a"].produceRecord(proposal("k", "", nats.HeaderRollup, "all").Record, false)
 		s.pass(3 * time.Second)
 		same(t, "records", s.life.index.Records(), c.records)
@@ -210,23 +212,6 @@ func TestMirrorWithoutRowsReportsIt(t *testing.T) {
 		s.pass(3 * time.Second)
 		s.reports(t, report)
 		clear(s.rows)
-	}
-}
-
-// Goal: a rollup from before the origin allowed them removes nothing in a copy either. Method: one of each kind, and then the setting.
-func TestEarlierRollupsStayInert(t *testing.T) {
-	for _, kind := range []string{"all", "sub"} {
-		w := newWorld(1, &config.Stream{})
-		w.produce("k", false)
-		w.produceRecord(proposal("k", "", nats.HeaderRollup, kind).Record, false)
-		got[Description](t, w, Describe{})
-		w.configure(settingsOf(&config.Stream{AllowRollup: true}))
-		w.produceRecord(proposal("other", "", nats.HeaderRollup, "sub").Record, false)
-		w.run(time.Second, nil)
-		a := got[Tailed](t, w, Tail{Limit: 9})
-		same(t, "inert", a.Inert, []record.Offset{1})
-		a.Fill([]record.Record{w.log[1].Record, w.log[2].Record})
-		same(t, "headers", []int{len(a.Records[0].Headers), len(a.Records[1].Headers), len(w.log[1].Headers)}, []int{0, 1, 1})
 	}
 }
 

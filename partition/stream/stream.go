@@ -62,6 +62,7 @@ type Core struct {
 	sourcing  sourcing
 	positions positions
 	tails     []*tail // of the streams that copy this one
+	deletions deletions
 
 	queues        map[string]*slot
 	names         []string // of the queues, ascending
@@ -224,6 +225,7 @@ func (c *Core) onConfigure(s Settings) {
 	}
 	if c.index != nil {
 		c.index.SetStoresGaps(s.StoresGaps)
+		c.index.SetStoresRollups(s.StoresRollups)
 	}
 	if c.serving {
 		c.index.SetLimits(s.Limits)

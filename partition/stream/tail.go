@@ -3,7 +3,10 @@ package stream
 // The origin's side of a mirror or a source; see sourcing.go. A Tail reads through the index, so it never returns a removed record.
 
 import (
+	"cmp"
+	"hash/crc32"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
@@ -17,9 +20,6 @@ import (
 const (
 	tailRecords = 8192
 	TailBytes   = 1 << 20 // of its records, but at least one
-
-	// searchedRollups replaces tailRecords while the index counts no subjects, so that the check of each rollup is a search.
-	searchedRollups = 16
 
 	// maxCounted is the longest backlog whose records are counted by filter, since that reads the index each time.
 	maxCounted = 1 << 16
@@ -38,6 +38,21 @@ type Tail struct {
 
 	// Seen is that of an earlier response. The broker compares it with the log's epochs, as for a Kafka consumer (KIP-320).
 	Seen Reached
+
+	Tally Tally // that of the last response; Tailed.Missed counts from it
+}
+
+// Tally is the state of the origin's counts of removed records, which only the origin interprets.
+type Tally struct {
+	Deleted int64 `json:"deleted,omitempty"` // by purges and deletions; see deletions.go
+	Evicted int64 `json:"evicted,omitempty"` // what the queue has ever missed
+	Queue   int64 `json:"queue,omitempty"`   // when the queue was created, in nanoseconds
+	Filters int64 `json:"filters,omitempty"` // a checksum of its filters
+
+	// For a compacted log; see missTombstones.
+	SinceMs int64         `json:"since_ms,omitempty"` // the reader has all records that were written before
+	MarkMs  int64         `json:"mark_ms,omitempty"`  // the next SinceMs,
+	Mark    record.Offset `json:"mark,omitempty"`     // once the reader is here
 }
 
 // Reached says that a log had an end in a leader's term. A log that later has less of that term has lost committed records.
@@ -49,7 +64,7 @@ type Reached struct {
 // Tailed is the response to Tail.
 type Tailed struct {
 	Offsets []record.Offset // from the core; the broker replaces them with Records
-	Inert   []record.Offset // those of them whose rollup has not acted here, although rollups are allowed now; see Fill
+	Inert   []record.Offset // those of them with a rollup that is not known to have acted here; see DropRollups
 	Records []record.Record // read-only
 	Prefix  string          // of their subjects
 
@@ -58,22 +73,39 @@ type Tailed struct {
 	Pending int64         // records from Next on; an upper bound for a long backlog with filters
 	End     record.Offset
 
-	Missed      int64 // offsets from Tail.From on that the start of the stream has passed
-	QueueMissed int64 // the recent count of the queue, which may include those
+	Missed int64 // at most so many records from Tail.From on were removed, other than by a newer one, or taken from the queue
+	Tally  Tally
+	Unsure bool // a record has lost the header of a rollup that may have acted here
 
 	Seen     Reached // from the broker
 	Diverged bool    // the log has lost what Tail.Seen had from End on, and may have other records there; no other field is set
 }
 
-// Fill replaces the offsets with their records. An inert rollup loses its header, which nobody had to be authorized for.
+// Fill replaces the offsets with their records.
 func (a *Tailed) Fill(records []record.Record) {
+	DropRollups(records, a.Inert)
+	a.Offsets, a.Inert, a.Records = nil, nil, records
+}
+
+// DropRollups takes the rollup header from the records at ascending offsets, so that a copy removes nothing that the original has kept.
+// It does not change the bytes or the list of their headers in place.
+func DropRollups(records []record.Record, inert []record.Offset) {
 	for i := range records {
-		if _, inert := slices.BinarySearch(a.Inert, records[i].Offset); inert {
+		if _, drops := slices.BinarySearch(inert, records[i].Offset); drops {
 			isRollup := func(h record.Header) bool { return h.Key == nats.HeaderRollup }
 			records[i].Headers = slices.DeleteFunc(slices.Clone(records[i].Headers), isRollup)
 		}
 	}
-	a.Offsets, a.Inert, a.Records = nil, nil, records
+}
+
+// inertAmong returns the offsets of the rollups that are not known to have acted, and whether one of those may have.
+func (c *Core) inertAmong(offsets []record.Offset) (inert []record.Offset, unsure bool) {
+	for _, o := range offsets {
+		if rollup := c.index.RollupAt(o); rollup == index.RollupIgnored || rollup == index.RollupUnknown {
+			inert, unsure = append(inert, o), unsure || rollup == index.RollupUnknown
+		}
+	}
+	return inert, unsure
 }
 
 // Unread turns a response into that to a Tail without records.
@@ -101,7 +133,7 @@ type tail struct {
 	began  record.Offset
 	missed int64
 
-	// byQueue says that only the queue knows what it has missed: the stream's start also passes records that other queues have finished.
+	// byQueue says that only the queue knows what limits have taken: the stream's start also passes records that other queues have finished.
 	byQueue bool
 
 	timer timer
@@ -121,7 +153,9 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	if err != nil {
 		return err
 	}
+	c.beginDeletions()
 	c.skipMissed(t)
+	c.missTombstones(t)
 	t.began = t.next
 	until := earlier(w.arrived.Add(q.Wait), w.due)
 	if c.advanceTail(t) || !until.After(c.now) || q.Done > c.index.End() {
@@ -150,26 +184,71 @@ func (c *Core) tailQueue(t *tail) error {
 	}
 	c.moveToIndex(s)
 	t.slot, t.filter, s.used = s, index.NewFilter(cfg.Filters...), c.now
+	t.Filters, t.byQueue = cfg.Filters, c.retaining() && len(cfg.Filters) > 0
+	c.compareQueue(t)
 	if from := s.q.Floor().Next; from < t.Done && t.Done <= c.index.End() {
 		s.q.Restart(t.Done)
 		for e, ok := c.index.Next(t.filter, from); ok && e.Offset < t.Done && c.retaining(); e, ok = c.index.Next(t.filter, e.Offset+1) {
 			c.release([]record.Offset{e.Offset})
 		}
 	}
-	t.byQueue = c.retaining() && len(cfg.Filters) > 0
-	c.skipMissed(t)
-	t.next = max(t.next, s.q.Floor().Next)
+	// A client of the queue may have acknowledged records beyond the floor.
+	delivered := min(s.q.Delivered().Next, c.index.End()) - max(t.next, s.q.Floor().Next)
+	t.missed += max(int64(delivered)-int64(s.q.Out()), 0)
 	return nil
 }
 
-// skipMissed moves a Tail past the offsets that the start of the stream has passed, and counts them.
+// compareQueue counts what a reader may have missed because its queue was replaced, or has other filters, since its last response.
+func (c *Core) compareQueue(t *tail) {
+	q, end := t.slot.q, c.index.End()
+	created, filters := q.Created().UnixNano(), int64(crc32.ChecksumIEEE([]byte(strings.Join(t.Filters, " "))))
+	switch floor := q.Floor().Next; {
+	case t.Tally.Queue == 0:
+	case t.Tally.Queue != created:
+		if from := min(max(t.next, floor), end); t.byQueue { // any record may have gone while there was no queue
+			t.missed += int64(end-from) - c.index.Count(nil, from)
+		}
+		t.Tally.Evicted = 0
+	case t.Tally.Filters != filters && floor < t.Done: // it has passed these records with the old filters, and now acknowledges them
+		t.missed += c.index.Count(t.filter, floor) - c.index.Count(t.filter, t.Done)
+	}
+	t.Tally.Queue, t.Tally.Filters = created, filters
+}
+
+// skipMissed moves a Tail past the start of the stream and the floor of its queue, and counts what it can no longer get.
 func (c *Core) skipMissed(t *tail) {
 	start := c.index.First()
 	if c.settings.Limits.MaxPerSubject > 0 { // a record that a newer one has replaced is not missed
 		start = min(start, c.index.EvictedEnd())
 	}
-	t.missed += int64(max(start-max(t.next, neverWrittenBefore(c.rules()), c.settings.FirstCopied), 0))
-	t.next = max(t.next, start)
+	var floor record.Offset
+	if t.slot != nil {
+		floor = t.slot.q.Floor().Next
+	}
+	lost := min(floor, c.index.End()) // all offsets before it count
+	if !t.byQueue {
+		lost = max(lost, start)
+	}
+	t.missed += int64(max(lost-max(t.next, neverWrittenBefore(c.rules()), c.settings.FirstCopied), 0))
+	c.noteExpired()
+	t.missed += c.deletions.since(t.Tally.Deleted, max(t.next, lost), t.Filters)
+	t.next, t.Tally.Deleted = max(t.next, start, floor), c.deletions.total()
+}
+
+// missTombstones counts the gaps before a reader that is behind for longer than a compacted log keeps tombstones. Nothing tells those
+// from replaced records, and its copy would keep the deleted keys. The mark moves rarely, since the reader saves each change.
+func (c *Core) missTombstones(t *tail) {
+	if !c.settings.Compacted {
+		return
+	}
+	tally, end, now, keptMs := &t.Tally, c.index.End(), c.wall.UnixMilli(), c.settings.TombstonesFor.Milliseconds()
+	if t.next >= tally.Mark && now-tally.MarkMs >= keptMs/8 || tally.MarkMs == 0 {
+		tally.SinceMs, tally.MarkMs, tally.Mark = cmp.Or(tally.MarkMs, now), now, end
+	}
+	if now-tally.SinceMs > keptMs {
+		t.missed += max(int64(end-t.next)-c.index.Count(nil, t.next), 0)
+		tally.SinceMs = now
+	}
 }
 
 // advanceTail moves a Tail to its next record, and reports whether it has one.
@@ -225,17 +304,19 @@ func (c *Core) endTail(t *tail) {
 }
 
 func (c *Core) answerTail(t *tail) {
-	a := Tailed{Prefix: c.settings.Prefix, Began: t.began, Next: min(t.next, c.index.End()), End: c.index.End(), Missed: t.missed}
+	c.skipMissed(t)
 	if t.slot != nil {
-		a.QueueMissed = t.slot.q.Missed().Records
+		c.countEvicted()
+		evicted := t.slot.q.Losses().Removed
+		if t.byQueue {
+			t.missed += max(evicted-t.Tally.Evicted, 0)
+		}
+		t.Tally.Evicted = evicted
 	}
-	if t.byQueue {
-		a.Missed = 0
+	a := Tailed{
+		Prefix: c.settings.Prefix, Began: t.began, Next: min(t.next, c.index.End()), End: c.index.End(), Missed: t.missed, Tally: t.Tally,
 	}
 	limit := min(t.Limit, tailRecords)
-	if c.rules().AllowRollup && c.index.SubjectsErr() != nil {
-		limit = min(limit, searchedRollups)
-	}
 	for size := 0; len(a.Offsets) < limit && size < TailBytes; {
 		e, ok := c.nextOfTail(t, max(t.next, a.Next))
 		if !ok {
@@ -243,14 +324,16 @@ func (c *Core) answerTail(t *tail) {
 			break
 		}
 		a.Offsets, a.Next, size = append(a.Offsets, e.Offset), e.Offset+1, size+e.Bytes
-		if c.rules().AllowRollup && c.index.IsInertRollup(e.Offset) {
-			a.Inert = append(a.Inert, e.Offset)
-		}
 	}
+	a.Inert, a.Unsure = c.inertAmong(a.Offsets)
 	if a.End-a.Next <= maxCounted {
 		a.Pending = c.index.Count(t.filter, a.Next)
 	} else {
 		a.Pending = c.index.Count(nil, a.Next)
 	}
-	c.reply(t.req, a)
+	if c.deletionsSaved() {
+		c.reply(t.req, a)
+	} else {
+		c.replySaved(t.req, a)
+	}
 }

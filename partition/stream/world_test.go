@@ -82,7 +82,7 @@ const patience = 5 * time.Second
 var errLost = fault.New(fault.RequestTimedOut, "lost")
 
 func settingsOf(s *config.Stream) Settings {
-	return Settings{Stream: s, Prefix: "s.", Limits: index.LimitsOf(&config.Topic{Stream: s}), MaxBatchBytes: 1 << 20}
+	return Settings{Stream: s, Prefix: "s.", Limits: index.LimitsOf(&config.Topic{Stream: s}), MaxBatchBytes: 1 << 20, StoresRollups: true}
 }
 
 func newWorld(seed uint64, s *config.Stream) *world {

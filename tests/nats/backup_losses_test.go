@@ -12,9 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // restoreFails expects a cause, and that the name stays free.
@@ -153,4 +157,33 @@ func TestBackupRestoreUnderQuota(t *testing.T) {
 	if r.run("stream", "restore", dir); time.Since(began) < seconds/2*time.Second {
 		t.Errorf("%d MiB are stored in %s", seconds, time.Since(began))
 	}
+}
+
+// Goal: a rollup that was written before its stream allowed rollups removes nothing: in the stream, in a mirror, or after a restore.
+// Method: a topic that becomes a stream with rollups afterwards; a later rollup is the control.
+func TestBackupAndMirrorOfEarlierRollup(t *testing.T) {
+	p, c := startCopying(t)
+	_, err := p.node.Client().CreateTopic(t.Context(), client.NewTopic{Name: "o", Partitions: 1})
+	c.ok(err)
+	for _, r := range []client.Record{
+		{Topic: "o", Key: []byte("a")}, {Topic: "o", Key: []byte("b"), Headers: []record.Header{{Key: "Nats-Rollup", Value: []byte("all")}}},
+	} {
+		_, err = p.node.Client().Produce(t.Context(), r)
+		c.ok(err)
+	}
+	change := kadm.AlterConfig{Name: "stream.config", Value: new(`{"subjects":["o.>"],"prefix":"o.","allow_rollup":true}`)}
+	altered, err := kadm.NewClient(p.kafka()).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{change}, "o")
+	c.ok(err)
+	c.ok(altered[0].Err)
+	c.holds("o", "1 o.a", "2 o.b")
+	dir := c.backUp("o")
+	c.createStream(settings{Name: "m", Mirror: &source{Name: "o"}, AllowRollup: true})
+	c.holds("m", "1 o.a", "2 o.b")
+	_, err = c.js.PublishMsg(t.Context(), &nats.Msg{Subject: "o.c", Header: nats.Header{"Nats-Rollup": {"all"}}})
+	c.ok(err)
+	c.holds("m", "3 o.c")
+	c.says("m", "")
+	c.ok(c.js.DeleteStream(t.Context(), "o"))
+	c.run("stream", "restore", dir, "--no-progress")
+	c.holds("o", "1 o.a", "2 o.b")
 }

@@ -367,6 +367,8 @@ func useStream(u *featureUse) func() {
 	with(func(ctx context.Context, js jetstream.JetStream) {
 		_, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: stream, Subjects: []string{stream + ".>"}})
 		u.ok(err)
+		_, err = js.UpdateStream(ctx, jetstream.StreamConfig{Name: stream, Subjects: []string{stream + ".>"}, AllowRollup: true})
+		u.ok(err)
 		for _, config := range configs {
 			config.AckPolicy = jetstream.AckExplicitPolicy
 			_, err = js.CreateConsumer(ctx, stream, config)
@@ -385,7 +387,9 @@ func useStream(u *featureUse) func() {
 			}
 			for _, text := range u.more() {
 				harness.Await(u.t, limit, func() bool {
-					_, err := js.Publish(ctx, stream+".sales", []byte(text), jetstream.WithMsgID(text))
+					// A rollup of a subject of its own removes nothing, but the index notes it.
+					rollup := &nats.Msg{Subject: fmt.Sprintf("%s.%x", stream, text), Data: []byte(text), Header: nats.Header{"Nats-Rollup": {"sub"}}}
+					_, err := js.PublishMsg(ctx, rollup, jetstream.WithMsgID(text))
 					return err == nil
 				}, "%s to take %s", stream, text)
 				for i, consumer := range consumers {

@@ -34,6 +34,7 @@ func (w *writer) tail(t stream.Tail) {
 	w.number(int64(t.Wait))
 	w.text(t.Queue)
 	w.reached(t.Seen)
+	w.tally(t.Tally)
 	if w.flag(!t.Time.IsZero()); !t.Time.IsZero() {
 		w.number(t.Time.Unix())
 		w.number(int64(t.Time.Nanosecond()))
@@ -43,7 +44,7 @@ func (w *writer) tail(t stream.Tail) {
 func (r *reader) tail() stream.Tail {
 	t := stream.Tail{
 		Done: record.Offset(r.number()), From: record.Offset(r.number()), Filters: list(r, r.text), Limit: int(r.number()),
-		Wait: time.Duration(r.number()), Queue: r.text(), Seen: r.reached(),
+		Wait: time.Duration(r.number()), Queue: r.text(), Seen: r.reached(), Tally: r.tally(),
 	}
 	if r.flag() {
 		t.Time = time.Unix(r.number(), r.number()).UTC()
@@ -58,7 +59,8 @@ func (w *writer) tailed(a stream.Tailed) {
 	w.number(a.Pending)
 	w.number(int64(a.End))
 	w.number(a.Missed)
-	w.number(a.QueueMissed)
+	w.tally(a.Tally)
+	w.flag(a.Unsure)
 	w.reached(a.Seen)
 	w.flag(a.Diverged)
 	w.records(a.Records)
@@ -68,7 +70,24 @@ func (r *reader) tailed() stream.Tailed {
 	return stream.Tailed{
 		Prefix: r.text(), Began: record.Offset(r.number()), Next: record.Offset(r.number()), Pending: r.number(),
 		End: record.Offset(r.number()), Missed: r.number(),
-		QueueMissed: r.number(), Seen: r.reached(), Diverged: r.flag(), Records: list(r, r.record),
+		Tally: r.tally(), Unsure: r.flag(), Seen: r.reached(), Diverged: r.flag(), Records: list(r, r.record),
+	}
+}
+
+func (w *writer) tally(t stream.Tally) {
+	w.number(t.Deleted)
+	w.number(t.Evicted)
+	w.number(t.Queue)
+	w.number(t.Filters)
+	w.number(t.SinceMs)
+	w.number(t.MarkMs)
+	w.number(int64(t.Mark))
+}
+
+func (r *reader) tally() stream.Tally {
+	return stream.Tally{
+		Deleted: r.number(), Evicted: r.number(), Queue: r.number(), Filters: r.number(),
+		SinceMs: r.number(), MarkMs: r.number(), Mark: record.Offset(r.number()),
 	}
 }
 

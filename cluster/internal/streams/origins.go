@@ -77,7 +77,7 @@ func (o *originReader) read(r stream.ReadOrigin, deadline time.Time, done func(s
 		o.h.originReads.Add(-reads)
 		in := stream.OriginRead{Origin: origin.ID, Tailed: a, Err: cmp.Or(o.authorize(&r.Source, origin.Name), err), Throttled: throttled}
 		if in.Err == nil && len(a.Records) > 0 {
-			o.admit(&r.Source, origin, &in)
+			o.admit(&r.Source, &in)
 		}
 		in.Throttled = min(in.Throttled, maxDebt)
 		done(in)
@@ -85,7 +85,7 @@ func (o *originReader) read(r stream.ReadOrigin, deadline time.Time, done func(s
 }
 
 // admit charges the records of a response to the source's owner, and says what their rollups may do.
-func (o *originReader) admit(source *config.StreamSource, origin *placement.Topic, in *stream.OriginRead) {
+func (o *originReader) admit(source *config.StreamSource, in *stream.OriginRead) {
 	owners := o.h.c.Owners
 	if debt := owners.Charge(source.Owner, 0); debt >= maxDebt { // the owner's other streams were faster
 		in.Throttled = debt
@@ -94,7 +94,6 @@ func (o *originReader) admit(source *config.StreamSource, origin *placement.Topi
 	}
 	in.Charged = stream.SizeOf(in.Tailed.Records)
 	owners.Charge(source.Owner, in.Charged)
-	in.InertRollups = origin.Config.Stream == nil || !origin.Config.Stream.AllowRollup
 	topic := access.Resource{Kind: access.Topic, Name: o.target.Topic().Name}
 	if in.NoRollups = owners.Allows(definition.Owner(source.Owner), access.Delete, topic); isDenial(in.NoRollups) {
 		in.NoRollups = fault.New(fault.CodeOf(in.NoRollups), "permissions violation: it is a rollup, and user %q, who has added the source, "+

@@ -80,6 +80,7 @@ func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
 			}
 			table, settings.StoresMissed = current, meta.KnowLosses(current) == nil
 			settings.StoresGaps = meta.KnowMirrors(current) == nil // so before any log can be copied
+			settings.StoresRollups = meta.KnowPublishing(current) == nil
 		}
 		settings.Shortage = h.c.Shortage()
 		return settings
@@ -93,7 +94,7 @@ func (h *Host) settingsOf(t *placement.Topic, p record.Partition) stream.Setting
 		Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes,
 		MaxSubjects: h.c.MaxSubjects, ShortageIDs: shortageIDs, Mirrored: t.Mirrored(), FirstCopied: t.FirstCopied(p),
 		Imported:  t.Mirror != nil,
-		Compacted: c.Compact,
+		Compacted: c.Compact, TombstonesFor: time.Duration(min(c.DeleteRetentionMs, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond,
 	}
 	s.Limits.Markers = s.Limits.Markers && !s.Mirrored // those of the other cluster are copied
 	if s.Mirrored && t.Mirror.Cluster == placement.FromJetStream {

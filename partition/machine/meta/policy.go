@@ -220,6 +220,9 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 	if err != nil || !r.Replace && len(r.Ops) == 0 {
 		return Command{}, err
 	}
+	if err := markLateRollups(t, topic, change); err != nil {
+		return Command{}, err
+	}
 	after := config.Stored(change.Apply(topic.Config.Overrides))
 	if topic.Mirrored() && !byMirror && changesCopiedSetting(topic.Config.Overrides, after.Overrides) {
 		return Command{}, ReadOnly(topic)

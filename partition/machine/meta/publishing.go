@@ -32,6 +32,19 @@ func checkPublishing(t *placement.Table, name string, c config.Topic) error {
 	return KnowPublishing(t)
 }
 
+// markLateRollups sets config.Stream.LateRollups in a change that allows rollups, and keeps it in later ones. A stream that has no
+// checkpoint yet would otherwise obey the rollups that its log already has. A mirrored topic has the settings of its original.
+func markLateRollups(t *placement.Table, topic *placement.Topic, change config.Change) (err error) {
+	if change.Set[config.KeyStream] == "" || topic.Mirrored() || KnowPublishing(t) != nil {
+		return nil
+	}
+	before, after := topic.Config.Stream, config.Stored(change.Apply(topic.Config.Overrides)).Stream
+	if after != nil && after.AllowRollup && (before == nil || !before.AllowRollup || before.LateRollups) {
+		change.Set[config.KeyStream], err = after.WithLateRollups()
+	}
+	return err
+}
+
 // checkRepublishing rejects a stream that republishes to the subjects of another, or the reverse. Only subscribers get republished
 // messages, so that stream would silently stay empty.
 func checkRepublishing(t *placement.Table, topic string, s *config.Stream) error {

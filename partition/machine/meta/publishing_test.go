@@ -25,7 +25,7 @@ func TestPublishingWaitsForAllNodes(t *testing.T) {
 	for settings, isNew := range map[string]bool{
 		`"allow_atomic":true`: true, `"allow_batched":true`: true, `"allow_counter":true`: true, `"first_sequence":2`: true,
 		`"allow_schedules":true,"allow_rollup":true`: true, `"transform":{"destination":"t.>"}`: true,
-		`"republish":{"destination":"r.>"}`: true, `"sources":[{"name":"o"}]`: true, `"allow_rollup":true`: false,
+		`"republish":{"destination":"r.>"}`: true, `"sources":[{"name":"o"}]`: true, `"allow_ttl":true`: false,
 	} {
 		alter := func(table *placement.Table) (Command, error) {
 			value := `{"subjects":["s.>"],` + settings + `}`
@@ -44,6 +44,34 @@ func TestPublishingWaitsForAllNodes(t *testing.T) {
 			}
 			if (c.stored.Version > BeforeHolds) != isNew || (validationSnapshot(m.Table()) > snapshotOfTiering) != isNew {
 				t.Errorf("%s: the versions are %d and %d", settings, c.stored.Version, validationSnapshot(m.Table()))
+			}
+		}
+	}
+}
+
+// Goal: a stream whose log is older than its rollups is marked, once every node knows the mark. Method: updates of a plain topic under a
+// hold and afterwards, and of a stream that was created with rollups.
+func TestLateRollupsAreMarked(t *testing.T) {
+	plain := create(NewTopic{Name: "s", Wanted: wanted(1)})
+	for _, c := range []struct {
+		m      *Machine
+		create func(*placement.Table) (Command, error)
+		marked bool
+	}{
+		{afterChanges(), plain, true}, {afterChanges(), createStream("s", `"max_records":1`), true},
+		{afterChanges(holdAt(BeforeHolds)), plain, false}, {afterChanges(), createStream("s", `"allow_rollup":true`), false},
+	} {
+		command, err := c.create(c.m.Table())
+		if err != nil || c.m.apply(command.stored, 11) != nil {
+			t.Fatal(err)
+		}
+		for _, more := range []string{"", `,"max_records":2`} {
+			ops := []config.Op{{Key: config.KeyStream, Value: new(`{"subjects":["s.>"],"allow_rollup":true` + more + `}`)}}
+			if command, err = policy.AlterTopic(c.m.Table(), TopicChange{Topic: "s", Ops: ops}); err != nil || c.m.apply(command.stored, 12) != nil {
+				t.Fatal(err)
+			}
+			if s := c.m.Table().Topics["s"].Config.Stream; s.LateRollups != c.marked || (command.stored.Version > BeforeHolds) != c.marked {
+				t.Errorf("%+v at version %d, want the mark: %t", s, command.stored.Version, c.marked)
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func (x *Index) Changes() []state.StateRow {
 		}
 	}
 	gapRows, passedGaps := c.gapChanges(lowest)
-	rows = append(rows, gapRows...)
+	rows = slices.Concat(rows, gapRows, x.rollupChanges())
 	h := head{through: x.end, first: x.first, keep: x.Keep(), limits: x.limits.ofLog(), lastMs: x.lastMs, lastID: x.lastID}
 	rows = append(rows, state.StateRow{Key: []byte{headKey}, Value: h.encode()})
 	deletes := len(rows)
@@ -103,6 +103,14 @@ func (x *Index) restore(rows []state.StateRow) error {
 			c.storedGaps[g.from] = g.to
 			continue
 		}
+		if string(row.Key) == string(rollupsKey) {
+			runs, err := decodeRollups(row.Value)
+			if err != nil {
+				return err
+			}
+			x.rollups = rollups{runs: runs, stored: true}
+			continue
+		}
 		if len(row.Key) != 1 || row.Key[0] != headKey {
 			n, err := checkChunk(row)
 			if err != nil {
@@ -132,6 +140,7 @@ func (x *Index) restore(rows []state.StateRow) error {
 		}
 	}
 	c.restoreGaps()
+	x.restoreRollups()
 	x.blockCache.begin = x.end
 	x.beginEvictions()
 	x.resume()

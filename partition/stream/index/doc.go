@@ -7,6 +7,8 @@
 // An index is a fold over the log, and a checkpoint. The checkpoint says what was removed below an offset T, and which
 // limits hold from T on. A rebuild applies no limits below T, and from there the checkpoint's, unless they were raised since.
 //
+// The checkpoint also says which rollups have acted; see rollups.go.
+//
 // Record metadata is stored in blocks of 4096 offsets, which never change once they are full. Memory holds a bit for each offset,
 // a summary of each block and of each subject, the message ids of the duplicate window, and a few blocks.
 //

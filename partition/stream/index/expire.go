@@ -20,6 +20,13 @@ func (x *Index) Expire(now time.Time) {
 	x.ids.forget(nowMs-x.limits.DuplicateWindow.Milliseconds(), x.options.MaxIDs)
 }
 
+// TakeExpired returns how many records were removed for their time to live since the last call, and the offset after the last of them.
+func (x *Index) TakeExpired() (records int64, end record.Offset) {
+	records, end = x.expired, x.expiredEnd
+	x.expired, x.expiredEnd = 0, 0
+	return records, end
+}
+
 // NextExpiry is when Expire may have something to do next; false for never. Message ids count once for each second.
 func (x *Index) NextExpiry() (time.Time, bool) {
 	ms := min(x.dueMs, x.endOfAge())

@@ -239,25 +239,3 @@ func (x *Index) lastBefore(filter *Filter, before record.Offset, hashes []uint64
 	}
 	return 0, false
 }
-
-// IsInertRollup reports whether the record at an offset is a rollup, and the stream still has a record that it names. So it was written
-// before the stream allowed rollups.
-func (x *Index) IsInertRollup(o record.Offset) bool {
-	b, facts, f := x.find(o)
-	if f == nil || f.flags&(rollsAll|rollsSubject) == 0 {
-		return false
-	}
-	if f.flags&rollsAll != 0 {
-		return x.first < o
-	}
-	s := x.subjectIn(facts, f.slot)
-	if s == nil { // subjects are not counted
-		oldest, ok := x.Next(only(facts.entry(b.base, f).Subject), x.first)
-		return ok && oldest.Offset < o
-	}
-	if s.count == 1 {
-		return false
-	}
-	oldest, ok := x.oldestOf(s)
-	return ok && oldest.offset < o
-}

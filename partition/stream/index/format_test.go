@@ -89,6 +89,11 @@ func FuzzFormats(f *testing.F) {
 				t.Error("a chunk changes")
 			}
 		}
+		if runs, err := decodeRollups(b); err == nil {
+			if back, _ := decodeRollups(encodeRollups(runs)); !reflect.DeepEqual(back, runs) {
+				t.Errorf("rollups %v, then %v", runs, back)
+			}
+		}
 		if m, ok := decodeMark(b); ok {
 			if back, _ := decodeMark(m.encode()); back != m {
 				t.Errorf("mark %+v, then %+v", m, back)

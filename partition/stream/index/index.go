@@ -23,7 +23,11 @@ type Options struct {
 	// enough, and never while a cache is open. Nil: all stays in memory.
 	Open func(wipe bool) (Cache, error)
 
-	StoresGaps bool // every node reads the rows of gaps, which 0.3.0 does not
+	StoresGaps    bool // every node reads the rows of gaps, which 0.3.0 does not
+	StoresRollups bool // likewise the row of rollups
+
+	// LateRollups says that Limits.AllowRollup is younger than the log. Without a checkpoint, it then holds only from SetLimits on.
+	LateRollups bool
 
 	MemoryBytes int // of blocks that the cache has too; 0: 8 MiB
 	MaxSubjects int // 0: 10 million
@@ -65,8 +69,12 @@ type Index struct {
 	aged  record.Offset // records before it are spared by MaxAge, lapsed, or gone
 	dueMs int64         // no time to live ends earlier
 
+	expired    int64 // for TakeExpired
+	expiredEnd record.Offset
+
 	evictions  evictions
 	lapses     lapses
+	rollups    rollups
 	subjects   subjects
 	ids        ids
 	saved      checkpoint
@@ -88,6 +96,7 @@ func New(o Options, rows []state.StateRow) (*Index, error) {
 	o.MaxSubjects = cmp.Or(o.MaxSubjects, 10_000_000)
 	o.MaxIDs = cmp.Or(o.MaxIDs, 16_000_000)
 	x := &Index{options: o, limits: o.Limits, first: o.Start, end: o.Start, dueMs: never}
+	x.limits.AllowRollup = x.limits.AllowRollup && !o.LateRollups
 	x.subjects.named = map[string]*subject{}
 	if err := x.restore(rows); err != nil {
 		return nil, err

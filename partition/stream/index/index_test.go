@@ -27,8 +27,11 @@ func TestTooManySubjects(t *testing.T) {
 	}
 	f := NewFilter("k.50", "k.4500")
 	e, _ := x.Next(f, 51)
-	if last, _ := x.Last(f); e.Offset != 4500 || last != 4500 || x.Count(f, 0) != 2 || x.Purge(nil, 0, 0) != 5000 {
+	if last, _ := x.Last(f); e.Offset != 4500 || last != 4500 || x.Count(f, 0) != 2 {
 		t.Fatalf("next %+v, last %d", e, last)
+	}
+	if went, end := x.Purge(nil, 0, 0); went != 5000 || end != 5000 {
+		t.Fatalf("%d are purged, up to %d", went, end)
 	}
 	fill(x, 5010, distinct)
 	if n, last := x.Subject("k.5003"); n != 1 || last != 5003 || x.SubjectsErr() != nil {

@@ -65,6 +65,9 @@ func (x *Index) retire(b *block, facts *facts, f *fact) {
 	}
 	x.removeFact(b, facts, f)
 	x.saved.unsaved = true
+	if !x.evictions.active {
+		x.expired, x.expiredEnd = x.expired+1, max(x.expiredEnd, o+1)
+	}
 }
 
 // dropMarkerBefore removes a marker with a time to live if it is the subject's only record besides the one at an offset. If that

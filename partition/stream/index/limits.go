@@ -95,7 +95,11 @@ func (x *Index) tighten() {
 func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
 	most := x.limits.MaxPerSubject
 	// A marker may be newer than the checkpoint that would have allowed its rollup.
-	if (x.limits.AllowRollup || x.limits.Markers && flags&isMarker != 0) && flags&(rollsAll|rollsSubject) != 0 {
+	isRollup, allowed := flags&(rollsAll|rollsSubject) != 0, x.limits.AllowRollup || x.limits.Markers && flags&isMarker != 0
+	if isRollup {
+		x.noteRollup(o, allowed)
+	}
+	if isRollup && allowed {
 		x.saved.unsaved = true // compaction may remove the record that caused this
 		switch {
 		case flags&rollsAll != 0:
@@ -141,25 +145,25 @@ func (x *Index) Remove(o record.Offset) bool {
 }
 
 // Purge removes the records that pass a filter and lie before an offset (0: any), but for the newest keep that pass it. It
-// returns how many went.
-func (x *Index) Purge(filter *Filter, before record.Offset, keep int64) int64 {
+// returns how many went, and the offset after the last of them.
+func (x *Index) Purge(filter *Filter, before record.Offset, keep int64) (went int64, end record.Offset) {
 	if before <= 0 {
 		before = x.end
 	}
-	most, went := x.records, int64(0)
+	most := x.records
 	if keep > 0 {
 		most = x.Count(filter, 0) - keep
 	}
 	if most <= 0 {
-		return 0
+		return 0, 0
 	}
 	x.sweep(filter, before, func(b *block, facts *facts, f *fact) bool {
+		went, end = went+1, b.base+record.Offset(f.at)+1
 		x.removeFact(b, facts, f)
-		went++
 		return went < most
 	})
 	x.saved.unsaved = x.saved.unsaved || went > 0
-	return went
+	return went, end
 }
 
 func (x *Index) removeBefore(o record.Offset) {

@@ -125,7 +125,8 @@ func (h *history) step() string {
 		return "remove"
 	case n < 10:
 		i, before, keep := h.rng.IntN(len(someFilters)), pick(h, 0, h.someOffset()), pick[int64](h, 0, 2, 20)
-		h.same("Purge", h.x.Purge(h.filters[i], before, keep), h.m.purge(someFilters[i], before, keep))
+		went, _ := h.x.Purge(h.filters[i], before, keep)
+		h.same("Purge", went, h.m.purge(someFilters[i], before, keep))
 		return "purge"
 	case n < 12:
 		h.m.limits = h.someLimits()

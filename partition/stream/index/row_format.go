@@ -15,13 +15,16 @@ import (
 //	'r', number (8 bytes) → version, asRuns, lengths of kept and removed offsets in turn
 //	                      │ version, asBits, a bit for each offset, the lowest first
 //	'g', number (8 bytes) → version, the number of the first chunk after the gap
+//	'u'                   → version, for each run of rollups its first offset, and 1 if they were applied
 const (
-	rowVersion = 1
-	gapVersion = 1
+	rowVersion     = 1
+	gapVersion     = 1
+	rollupsVersion = 1
 
 	headKey     = 'h'
 	chunkPrefix = 'r'
 	gapPrefix   = 'g'
+	rollupsKey  = 'u'
 
 	asRuns = 0
 	asBits = 1
@@ -164,4 +167,29 @@ func decodeGap(row state.StateRow) (gap, error) {
 	version := r.byte()
 	g := gap{int64(binary.BigEndian.Uint64(row.Key[1:])), r.number(never / chunkOffsets)}
 	return g, verdictOn(version, r.done() && 0 <= g.from && g.from < g.to)
+}
+
+func encodeRollups(runs []rollupRun) []byte {
+	b := []byte{rollupsVersion}
+	for _, run := range runs {
+		applied := int64(0)
+		if run.applied {
+			applied = 1
+		}
+		b = appendNumbers(b, int64(run.from), applied)
+	}
+	return b
+}
+
+func decodeRollups(b []byte) (runs []rollupRun, err error) {
+	r := reader{rest: b}
+	version := r.byte()
+	for len(r.rest) > 0 {
+		run := rollupRun{r.offset(), r.number(1) == 1}
+		if n := len(runs); n > 0 && run.from <= runs[n-1].from {
+			r.fail()
+		}
+		runs = append(runs, run)
+	}
+	return runs, verdictOn(version, r.done())
 }

@@ -259,7 +259,7 @@ func (b *backup) writeRecords(archive *streamarchive.Writer, end record.Offset) 
 	nearest, losing := int64(-1), 0
 	for from := record.Offset(0); from < end || replaces; {
 		b.r.session.awaitThrottle()
-		found, err := call(b.r, b.st, s.port.FindRecords, stream.Find{By: stream.FindNext, Offset: from, Limit: recordsAtOnce})
+		found, err := call(b.r, b.st, s.port.FindRecords, stream.Find{By: stream.FindNextToCopy, Offset: from, Limit: recordsAtOnce})
 		if errors.Is(err, fault.RecordNotFound) {
 			break
 		} else if err != nil {
