@@ -38,6 +38,8 @@ type Checkpoint struct {
 	Missed    int64         `json:"missed,omitempty"`
 	MissedMs  int64         `json:"missed_ms,omitempty"`
 	SkippedTo record.Offset `json:"skipped_to,omitempty"`
+	// Drops is what a stream of NATS may lack beyond that, where a gap can also have a harmless cause.
+	Drops Drops `json:"drops,omitzero"`
 	// Tombstones means that compaction may have removed some before they were copied.
 	Tombstones bool `json:"tombstones,omitempty"`
 	// UnprovenTo is where the copy ended at UnprovenMs, when it went on without proof that the other cluster still had the same log.
@@ -46,6 +48,12 @@ type Checkpoint struct {
 	UnprovenMs int64         `json:"unproven_ms,omitempty"`
 
 	Stop Stop `json:"stop,omitzero"`
+}
+
+// Drops are messages that left the source before they were copied, and perhaps before they were acknowledged.
+type Drops struct {
+	AtMost int64  `json:"at_most"`
+	Cause  string `json:"cause"` // what may have removed the last of them
 }
 
 // Stop says why a partition is not copied any more. It is zero while it is.

@@ -48,7 +48,8 @@ func TestCheckpointRoundTrip(t *testing.T) {
 	for range 200 {
 		c := Checkpoint{
 			checkpointed.ID.String(), offset(), offset(), offset(), offset(), number(), number(), number(), number(),
-			record.Epoch(number()), offset(), number(), number(), offset(), number() > 0, offset(), number(), Stop{"diverged", offset(), "\"<é>\n"},
+			record.Epoch(number()), offset(), number(), number(), offset(), Drops{number(), "max_age"}, number() > 0, offset(), number(),
+			Stop{"diverged", offset(), "\"<é>\n"},
 		}
 		if got, ok := StoredCheckpoint(checkpointPositions(c.Note()), checkpointed.Partition(0)); !ok || got != c {
 			t.Fatalf("%+v is read as %+v", c, got)

@@ -3,7 +3,7 @@ package nats
 // A follower copies one stream. Its position is the end of its topic, and each append expects that end, so a message is written once
 // whatever fails. After any error it attaches again, and proves anew that the source has the same stream.
 //
-//	attach, examine → settings → a page of messages → at each refresh: consumers, removals, a checkpoint → look again
+//	attach, examine → settings → a page of messages → at each refresh: consumers, removals, an audit, a checkpoint → look again
 
 import (
 	"cmp"
@@ -41,6 +41,7 @@ const (
 type standing struct {
 	mirror.TopicProgress
 	warnings  []string
+	drops     mirror.Drops
 	consumers int
 	settled   bool      // it has been through the stream's consumers, or knows why it cannot
 	looked    time.Time // at the original of a promoted topic
@@ -55,6 +56,7 @@ type follower struct {
 	copy       *streamCopy // nil until the topic is there
 	consumers  *consumerCopies
 	checkpoint mirror.Checkpoint
+	audit      *audit // nil unless the stream is audited, and has a sample
 	promoted   bool
 
 	refreshAt, alignAt time.Time
@@ -98,7 +100,7 @@ func (f *follower) run(ctx context.Context) {
 
 func (f *follower) publish(err error) {
 	s := f.now
-	s.Name, s.Partitions, s.Missed = f.name, 1, f.checkpoint.Missed
+	s.Name, s.Partitions, s.Missed, s.drops = f.name, 1, f.checkpoint.Missed, f.checkpoint.Drops
 	_, isStop := errors.AsType[stop](err)
 	switch {
 	case err == nil:
@@ -139,6 +141,7 @@ func (f *follower) step(ctx context.Context) (progressed bool, err error) {
 		f.copy, f.now = f.site.newCopy(t), standing{TopicProgress: mirror.TopicProgress{State: mirror.StateCopying}}
 		f.copy.pager.budget, f.consumers = f.pageBudget(), f.copy.consumerCopies(f.store)
 		f.checkpoint, _ = mirror.StoredCheckpoint(f.site.stored, t.Partition(0))
+		f.audit = storedAudit(f.site.stored, t)
 		f.refreshAt, f.trimmed, f.readTo, f.completeAt, f.measured = time.Time{}, 0, 0, time.Time{}, measure{}
 	}
 	if f.checkpoint.Stop != (mirror.Stop{}) {
@@ -175,8 +178,8 @@ func (f *follower) store(ctx context.Context, all ...connect.Position) error {
 	return f.positions.Store(ctx, all...)
 }
 
-func (f *follower) save(ctx context.Context, c mirror.Checkpoint) error {
-	err := f.store(ctx, connect.Position{Where: mirror.CheckpointName(f.copy.topic.Partition(0)), Note: c.Note()})
+func (f *follower) save(ctx context.Context, c mirror.Checkpoint, with ...connect.Position) error {
+	err := f.store(ctx, append(with, connect.Position{Where: mirror.CheckpointName(f.copy.topic.Partition(0)), Note: c.Note()})...)
 	if err == nil {
 		f.checkpoint = c
 	}
@@ -231,6 +234,9 @@ func (f *follower) follow(ctx context.Context) (progressed bool, err error) {
 	if err == nil {
 		err = c.copySettings(ctx)
 	}
+	if err == nil && f.audit == nil {
+		err = f.auditDrops(ctx)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -247,8 +253,13 @@ func (f *follower) follow(ctx context.Context) (progressed bool, err error) {
 		return false, err
 	}
 	caughtUp := c.end >= goal && f.now.State != mirror.StateFollowing
+	if f.audit != nil {
+		f.audit.observe(c.original, c.end)
+	}
 	if caughtUp || !f.task.Now().Before(f.refreshAt) {
 		err = f.refresh(ctx)
+	} else if f.audit != nil && f.audit.isUrgent(c.original) {
+		_ = f.auditDrops(ctx) // the next refresh repeats it, and reports a failure
 	}
 	if caughtUp && err == nil {
 		f.now.State = mirror.StateFollowing
@@ -281,6 +292,9 @@ func (f *follower) copyPage(ctx context.Context) (err error) {
 	if err = f.countMissed(ctx, records, min(p.to, c.original.first())); err == nil {
 		err = f.append(ctx, records, p.to)
 	}
+	if err == nil && f.audit != nil {
+		f.audit.noteCopied(records, c.original, c.end)
+	}
 	if err == nil && len(records) > 0 {
 		f.now.CopiedRecords, f.now.CopiedBytes = f.now.CopiedRecords+int64(len(records)), f.now.CopiedBytes+int64(p.bytes)
 		f.completeAt = time.UnixMilli(records[len(records)-1].TimestampMs)
@@ -293,13 +307,17 @@ func (f *follower) copyPage(ctx context.Context) (err error) {
 // acknowledged or replaced are none, so in a stream that replaces messages a limit must be able to have removed them.
 func (o *original) mayHaveLost(age time.Duration) bool {
 	c, s := &o.config, &o.State
-	if c.Retention != jsapi.LimitsPolicy {
+	if o.removesAcknowledged() { // see auditDrops
 		return false
 	}
-	replaces := c.AllowRollup || c.MaxMsgsPerSubject > 0 && c.MaxMsgsPerSubject <= maxHistory
 	largest := cmp.Or(max(int64(c.MaxMsgSize), 0), nats.MaxPayloadBytes)
 	full := c.MaxMsgs > 0 && int64(s.Msgs) >= c.MaxMsgs || c.MaxBytes > 0 && int64(s.Bytes)+largest+storedOverhead > c.MaxBytes
-	return !replaces || c.MaxAge > 0 && age >= c.MaxAge || full && c.Discard == jsapi.DiscardOld
+	return !o.replaces() || c.MaxAge > 0 && age >= c.MaxAge || full && c.Discard == jsapi.DiscardOld
+}
+
+// replaces reports whether a new message is meant to take the place of older ones, as in a bucket.
+func (o *original) replaces() bool {
+	return o.config.AllowRollup || o.config.MaxMsgsPerSubject > 0 && o.config.MaxMsgsPerSubject <= maxHistory
 }
 
 // countMissed stores how many offsets the source has trimmed before they were read, up to an offset.
@@ -316,6 +334,9 @@ func (f *follower) countMissed(ctx context.Context, read []record.Record, to rec
 		return nil
 	}
 	f.task.Logger.Warn("messages left the stream before they were copied", "stream", f.name, "records", missed)
+	if f.audit != nil {
+		f.audit.copied += missed
+	}
 	next := f.checkpoint
 	next.Missed, next.MissedMs, next.SkippedTo = next.Missed+missed, f.task.Now().UnixMilli(), to
 	return f.save(ctx, next)
@@ -360,7 +381,7 @@ func (f *follower) refresh(ctx context.Context) error {
 	unaligned := f.alignIfDue(ctx)
 	r, err := f.consumers.copyAll(ctx)
 	s.warnings, s.consumers, s.settled = slices.Concat(r.failures, r.warnings), len(r.copied), true
-	if err = errors.Join(err, unaligned, f.warnOfTaken(ctx)); err != nil {
+	if err = errors.Join(err, unaligned, f.warnOfTaken(ctx), f.auditDrops(ctx)); err != nil {
 		s.warnings = append(s.warnings, fmt.Sprintf("the consumers or deletions of stream %s are not up to date: %v", f.name, err))
 		c.proven = record.TopicID{}
 	}

@@ -139,6 +139,9 @@ func (m *mirrorTask) prepare(ctx context.Context, candidates []*candidate, topic
 		if err = each((*candidate).checkStill); err == nil && len(r.Topics) == 0 && len(candidates) > 0 {
 			err = m.checkAllCopied(ctx)
 		}
+		if err == nil { // the tasks have audited more while this request waited for them
+			err = m.site.reload(ctx)
+		}
 		if err == nil {
 			err = each((*candidate).finish)
 		}
@@ -151,6 +154,16 @@ func (m *mirrorTask) prepare(ctx context.Context, candidates []*candidate, topic
 			return fmt.Errorf("%w; %s", err, unlessForced)
 		}
 	}
+}
+
+// reload reads the source offsets again. Only a request calls it, which has its site to itself.
+func (s *site) reload(ctx context.Context) error {
+	stored, err := s.target.Offsets.Stored(ctx)
+	if err != nil {
+		return fmt.Errorf("read the mirror's source offsets: %w", err)
+	}
+	s.stored = stored
+	return nil
 }
 
 func (m *mirrorTask) checkAllCopied(ctx context.Context) error {
@@ -215,7 +228,7 @@ func (c *candidate) finish(ctx context.Context) error {
 	default:
 		ofRemovals = lacks
 	}
-	ofConsumers = errors.Join(ofConsumers, c.renewSnapshots(ctx, r.copied))
+	ofConsumers = errors.Join(ofConsumers, c.renewSnapshots(ctx, r.copied), c.warnOfDrops(ctx))
 	if dropped := c.original.droppedWarning(); dropped != "" {
 		c.warnings = append(c.warnings, "stream "+c.topic.Name+": "+dropped)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/nats/jsapi"
@@ -228,6 +229,7 @@ func (m *mirrorTask) verify(ctx context.Context, t mirror.Topic) (mirror.Verifie
 	for _, o := range sum.offsets {
 		v.Verdict, v.Details = mirror.Differs, append(v.Details, fmt.Sprintf("the message with sequence %d differs or is missing here", o+1))
 	}
+	v.Details = append(v.Details, mirrorstatus.LossWarnings(m.site.stored, []mirror.Topic{t})...) // both sides lack those
 	if !t.Mirrored() && v.Behind > 0 {
 		v.Verdict, v.Details, v.Behind = mirror.Differs, append(v.Details, beyondWarning(t, v.Behind)), 0
 	}

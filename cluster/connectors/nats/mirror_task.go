@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/internal/positions"
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
 	"github.com/millstream-io/millstream/cluster/mirror"
 	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -200,8 +201,14 @@ func (m *mirrorTask) Warnings() []string {
 	}
 	all := slices.Clone(l.warnings)
 	for _, f := range l.followers {
-		if s := f.published.Load(); s != nil {
-			all = append(all, s.warnings...)
+		s := f.published.Load()
+		if s == nil {
+			continue
+		}
+		all = append(all, s.warnings...)
+		if t, exists := m.site.target.Logs.Topic(f.name); exists && t.Mirrored() && s.drops.AtMost > 0 {
+			all = append(all, mirrorstatus.DropWarning(f.name, s.drops)+
+				"; against more, raise the limits at the source and keep its consumers running; the promotion ends this warning")
 		}
 	}
 	slices.Sort(all)

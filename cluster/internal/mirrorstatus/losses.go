@@ -1,6 +1,7 @@
 package mirrorstatus
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/millstream-io/millstream/cluster/mirror"
@@ -10,6 +11,7 @@ import (
 // Losses is what the checkpoints say that the copy of a topic lacks. They outlast its promotion.
 type Losses struct {
 	Missed     int64
+	Drops      mirror.Drops // only a topic of one partition has them
 	Tombstones bool
 	Unproven   bool   // it may still have records of another log
 	Stop       string // the reason of the first partition that has stopped
@@ -20,7 +22,7 @@ func LossesOf(stored map[string]connect.Position, t mirror.Topic) (l Losses) {
 	for n := range t.Partitions {
 		c, _ := mirror.StoredCheckpoint(stored, t.Partition(n))
 		l.Missed, l.Tombstones = l.Missed+c.Missed, l.Tombstones || c.Tombstones
-		l.Unproven = l.Unproven || c.UnprovenMs != 0
+		l.Unproven, l.Drops = l.Unproven || c.UnprovenMs != 0, cmp.Or(l.Drops, c.Drops)
 		if l.Stop == "" {
 			l.Stop = c.Stop.Reason
 		}
@@ -50,9 +52,18 @@ func LossWarnings(stored map[string]connect.Position, topics []mirror.Topic) (wa
 	return warnings
 }
 
+// DropWarning says what the copy of a stream may lack.
+func DropWarning(stream string, d mirror.Drops) string {
+	return fmt.Sprintf("stream %s may lack up to %s that no consumer had acknowledged: the source removed them before the copy, perhaps by "+
+		"%s, and does not say which; only their publishers can send them again", stream, count(d.AtMost, "message"), d.Cause)
+}
+
 func (l Losses) warnings(topic string) (all []string) {
 	if l.Missed > 0 {
 		all = append(all, fmt.Sprintf("topic %s lacks %s that the source had deleted before the copy", topic, count(l.Missed, "offset")))
+	}
+	if l.Drops.AtMost > 0 {
+		all = append(all, DropWarning(topic, l.Drops))
 	}
 	if l.Tombstones {
 		all = append(all, fmt.Sprintf("topic %s may lack tombstones, so keys that were deleted in the source may remain here", topic))
