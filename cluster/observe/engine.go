@@ -45,12 +45,12 @@ func newEngineMeter(r *prometheus.Registry) *engineMeter {
 	}, []string{"class"})
 	r.MustRegister(took)
 	named := func(name, help string) *prometheus.CounterVec { return counters(r, name, help, "class") }
-	rows := named("millstream_engine_group_rows_total", "Rows of durable groups.")
-	bytes := named("millstream_engine_group_bytes_total", "Bytes of the rows of durable groups.")
-	slow := named("millstream_engine_slow_groups_total", "Groups for which the disk took a second or more.")
-	removed := named("millstream_engine_removed_buckets_total", "Buckets that had nothing alive in them.")
+	rows := named("millstream_engine_group_rows_total", "Rows in the groups of writes that were synced.")
+	bytes := named("millstream_engine_group_bytes_total", "Bytes in the groups of writes that were synced.")
+	slow := named("millstream_engine_slow_groups_total", "Groups of writes for which the disk took a second or more.")
+	removed := named("millstream_engine_removed_buckets_total", "Log buckets deleted because they had no live data.")
 	removedBytes := named("millstream_engine_removed_bytes_total", "Bytes that were freed with removed buckets.")
-	rewritten := named("millstream_engine_rewritten_buckets_total", "Buckets that were kept by little.")
+	rewritten := named("millstream_engine_rewritten_buckets_total", "Log buckets rewritten because they had little live data.")
 	read := named("millstream_engine_rewrite_read_bytes_total", "Bytes of buckets before they were rewritten.")
 	copied := named("millstream_engine_rewrite_written_bytes_total", "Bytes of buckets after they were rewritten.")
 	m := &engineMeter{}

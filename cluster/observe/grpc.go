@@ -36,7 +36,7 @@ func (m *Metrics) GRPC() grpc.Observer { return m.grpc }
 
 func newGRPCMeter(r *prometheus.Registry) *grpcMeter {
 	took := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "millstream_grpc_call_seconds", Help: "Time from the begin of a call or stream to its end.",
+		Name: "millstream_grpc_call_seconds", Help: "Time from the start of a call or stream to its end.",
 		Buckets: requestSeconds,
 	}, []string{"api"})
 	open := prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -47,9 +47,9 @@ func newGRPCMeter(r *prometheus.Registry) *grpcMeter {
 		"Streams that were ended because their client stopped reading or sending.", "api")
 	panics := counters(r, "millstream_grpc_handler_panics_total", "Handlers that panicked.", "api")
 	return &grpcMeter{
-		opened:    counter(r, "millstream_grpc_opened_connections_total", "Connections that were taken."),
+		opened:    counter(r, "millstream_grpc_opened_connections_total", "Connections accepted."),
 		closed:    counter(r, "millstream_grpc_closed_connections_total", "Connections that ended."),
-		refused:   counter(r, "millstream_grpc_refused_connections_total", "Connections that were one too many."),
+		refused:   counter(r, "millstream_grpc_refused_connections_total", "Connections rejected at the limit."),
 		open:      gauge(r, "millstream_grpc_open_connections", "Connections that are open."),
 		produced:  counter(r, "millstream_grpc_produced_bytes_total", "Bytes of batches in produce requests."),
 		fetched:   counter(r, "millstream_grpc_fetched_bytes_total", "Bytes of batches that were read, as stored."),

@@ -34,7 +34,7 @@ func newHTTPMeter(r *prometheus.Registry) *httpMeter {
 		answers: counters(r, "millstream_http_answers_total",
 			"Answered requests, by HTTP status.", "route", "status"),
 		refused: counter(r, "millstream_http_refused_connections_total",
-			"Connections that were one too many."),
+			"Connections rejected at the limit."),
 		routes: series.NewBounded(maxRoutes, func(route string, other bool) *routeMeter {
 			if other {
 				route = otherValue

@@ -14,13 +14,13 @@ var (
 	tableLabels = []string{"connector", "table"}
 
 	tableRows        = describe("millstream_iceberg_table_rows", "The rows of an Iceberg table.", tableLabels...)
-	tableDataFiles   = describe("millstream_iceberg_table_data_files", "The data files of its current snapshot.", tableLabels...)
-	tableDeleteFiles = describe("millstream_iceberg_table_delete_files", "The delete files of its current snapshot.", tableLabels...)
-	tableBytes       = describe("millstream_iceberg_table_bytes", "The size of the files of its current snapshot.", tableLabels...)
+	tableDataFiles   = describe("millstream_iceberg_table_data_files", "Data files of the table's current snapshot.", tableLabels...)
+	tableDeleteFiles = describe("millstream_iceberg_table_delete_files", "Delete files of the table's current snapshot.", tableLabels...)
+	tableBytes       = describe("millstream_iceberg_table_bytes", "Size of the files of the table's current snapshot.", tableLabels...)
 	tableCommitted   = describe("millstream_iceberg_table_last_commit_timestamp_seconds",
-		"When its current snapshot was made; omitted without one.", tableLabels...)
+		"When the table's current snapshot was made; omitted without one.", tableLabels...)
 	tableNewest = describe("millstream_iceberg_table_newest_record_timestamp_seconds",
-		"The latest timestamp of a record in it; omitted without one.", tableLabels...)
+		"The latest timestamp of a record in the table; omitted without one.", tableLabels...)
 
 	icebergMetrics = []*prometheus.Desc{tableRows, tableDataFiles, tableDeleteFiles, tableBytes, tableCommitted, tableNewest}
 )

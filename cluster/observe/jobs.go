@@ -17,19 +17,22 @@ func perInstance(name, help string, labels ...string) *prometheus.Desc {
 
 // The metrics of jobs. The application metrics have the same names as for applications inside nodes.
 var (
-	jobCPU      = perInstance("millstream_app_cpu_seconds_total", "Time that the tasks of an application have spent processing.")
-	jobMemory   = perInstance("millstream_app_memory_bytes", "Bytes of rows and outputs that the tasks hold in memory.")
-	jobDisk     = perInstance("millstream_app_disk_bytes", "Bytes of the tasks' state stores on disk.")
-	jobInput    = perInstance("millstream_app_input_records_total", "Records consumed from a topic.", "topic")
-	jobOutput   = perInstance("millstream_app_output_records_total", "Records produced to a topic.", "topic")
-	jobNodeIn   = perInstance("millstream_app_operator_in_records_total", "Records that an operator has received.", "operator")
+	jobCPU = perInstance("millstream_app_cpu_seconds_total",
+		"Time that the tasks of an application have worked, including waits in its functions or on the disk, but not Async calls.")
+	jobMemory = perInstance("millstream_app_memory_bytes",
+		"Bytes of rows and outputs that the tasks hold in memory, without what the application's functions hold.")
+	jobDisk   = perInstance("millstream_app_disk_bytes", "Bytes of the tasks' state stores on disk, at most 5 s old.")
+	jobInput  = perInstance("millstream_app_input_records_total", "Records consumed from a topic, except changelogs.", "topic")
+	jobOutput = perInstance("millstream_app_output_records_total", "Records produced to a topic, except changelogs.", "topic")
+	jobNodeIn = perInstance("millstream_app_operator_in_records_total",
+		"Records that an operator has received; retries count again.", "operator")
 	jobNodeOut  = perInstance("millstream_app_operator_out_records_total", "Records that an operator has emitted.", "operator")
 	jobDegraded = perInstance("millstream_app_degraded_records", appmetrics.DegradedHelp, "reason")
 
 	jobTasks      = perInstance("millstream_job_tasks", "Tasks of a job instance, by state.", "state")
 	jobRestarts   = perInstance("millstream_job_task_restarts", "Crashes of the instance's current tasks.")
 	jobLate       = perInstance("millstream_job_late_records", "Records that came too late for the windows of the instance's current tasks.")
-	jobSkipped    = perInstance("millstream_job_skipped_records", "Other records that the instance's current tasks have skipped.")
+	jobSkipped    = perInstance("millstream_job_skipped_records", "Records that the instance's current tasks have skipped, except late ones.")
 	jobStart      = perInstance("millstream_job_start_timestamp_seconds", "When the instance started, by its own clock.")
 	jobAge        = perInstance("millstream_job_report_age_seconds", "Time since the instance reported these metrics.")
 	jobGoroutines = perInstance("millstream_job_goroutines", "Goroutines of the instance's process.")

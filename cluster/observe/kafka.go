@@ -66,7 +66,7 @@ func newKafkaMeter(r *prometheus.Registry) *kafkaMeter {
 	out := counters(r, "millstream_kafka_answer_bytes_total", "Bytes of answers.", "api")
 	panics := counters(r, "millstream_kafka_handler_panics_total", "Handlers that panicked.", "api")
 	k := &kafkaMeter{
-		opened:  counter(r, "millstream_kafka_opened_connections_total", "Connections that were taken."),
+		opened:  counter(r, "millstream_kafka_opened_connections_total", "Connections accepted."),
 		open:    gauge(r, "millstream_kafka_open_connections", "Connections that are open."),
 		payload: counter(r, "millstream_kafka_payload_bytes_total", "Bytes of records in produce requests."),
 		copied: counter(r, "millstream_kafka_copied_bytes_total",

@@ -21,11 +21,12 @@ type Lag struct {
 
 // The metrics of groups, on the node that coordinates them.
 var (
-	groupInfo       = describe("millstream_group_info", "Always 1; kind is classic, consumer or share.", "group", "kind")
-	groupMembers    = describe("millstream_group_members", "Consumers in a group.", "group")
-	groupLag        = describe("millstream_group_lag_records", "Offsets that a group has not committed or acknowledged.", "group")
-	groupLagSeconds = describe("millstream_group_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "group")
-	appLagSeconds   = describe("millstream_app_lag_seconds", "Minimum time that the oldest unread record has been in the log.", "app")
+	groupInfo    = describe("millstream_group_info", "Always 1; kind is classic, consumer or share.", "group", "kind")
+	groupMembers = describe("millstream_group_members", "Consumers in a group.", "group")
+	groupLag     = describe("millstream_group_lag_records",
+		"Offsets from a group's committed offsets to the ends; for a share group, the records that are not done.", "group")
+	groupLagSeconds = describe("millstream_group_lag_seconds", lagSecondsHelp, "group")
+	appLagSeconds   = describe("millstream_app_lag_seconds", lagSecondsHelp, "app")
 
 	lagMetrics = []*prometheus.Desc{groupInfo, groupMembers, groupLag, groupLagSeconds, appmetrics.Lag, appLagSeconds}
 )
@@ -57,3 +58,6 @@ func (s sink) lag(l Lag) {
 	s.gauge(groupLag, float64(l.Records), l.Group)
 	s.gauge(groupLagSeconds, l.Seconds, l.Group)
 }
+
+const lagSecondsHelp = "Lower bound on the age of the oldest unconsumed record, within 10 s and since the node started. " +
+	"A lag of one offset counts as 0, because it may be a transaction marker."

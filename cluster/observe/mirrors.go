@@ -15,7 +15,7 @@ var (
 	mirrorPaused = describe("millstream_mirror_paused", "1 while a mirror is paused, or removed before its topics are promoted.", "mirror")
 
 	mirrorRecords = perMirrorTask("millstream_mirror_copied_records_total", "Records that the task has copied, in either direction.")
-	mirrorBytes   = perMirrorTask("millstream_mirror_copied_bytes_total", "Bytes of those records.")
+	mirrorBytes   = perMirrorTask("millstream_mirror_copied_bytes_total", "Bytes of the copied records.")
 	mirrorLag     = perMirrorTask("millstream_mirror_lag_records", "Offsets that are not copied yet; omitted unless the source is being read.")
 	mirrorDelay   = perMirrorTask("millstream_mirror_lag_seconds", "How far the slowest partition is behind, or may be if the source is away.")
 	mirrorMissed  = perMirrorTask("millstream_mirror_missed_records", "Offsets of mirrored topics that the source deleted before the copy.")

@@ -39,7 +39,8 @@ func newNATSMeter(r *prometheus.Registry) *natsMeter {
 		dropped: counter(r, "millstream_nats_dropped_messages_total",
 			"Plain messages for clients of another node that overflowed its queue, or may not have reached it."),
 		unstored: counters(r, "millstream_nats_unstored_messages_total",
-			"Publishes without a reply that their stream did not store, by cause.", "cause"),
+			"Publishes without a reply subject, or to a no_ack stream, that were not stored, by cause: refused, or unavailable "+
+				"(no leader or no response; the message may be stored).", "cause"),
 	}
 	n.unstored.WithLabelValues(string(jetstream.LossRefused))
 	n.unstored.WithLabelValues(string(jetstream.LossUnavailable))

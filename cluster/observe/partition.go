@@ -40,7 +40,7 @@ type dropMeter struct{ n prometheus.Counter }
 
 func newPartitionMeters(r *prometheus.Registry, limit int) *partitionMeters {
 	dropped := counters(r, "millstream_partition_dropped_inputs_total",
-		"Inputs of replicas that were of no use, over all partitions.", "reason")
+		"Messages that replicas have ignored, over all partitions.", "reason")
 	p := &partitionMeters{
 		limit: limit, at: map[record.ReplicaID]*partitionMeter{},
 		reasons: series.NewBounded(maxReasons, func(why string, other bool) *dropMeter {

@@ -114,7 +114,7 @@ var (
 	topics     = describe("millstream_member_topics", "Topics of the cluster, internal ones included.")
 	hosted     = describe("millstream_member_partitions",
 		"Partitions with a replica on this node, the metadata log included.")
-	serving  = describe("millstream_member_serving_partitions", "Partitions whose replica here is at work.")
+	serving  = describe("millstream_member_serving_partitions", "Partitions whose replica on this node is serving.")
 	leading  = describe("millstream_member_leading_partitions", "Partitions that this node leads.")
 	unlisted = describe("millstream_member_unlisted_partitions",
 		"Partitions beyond the limit of those with series of their own.")
@@ -146,13 +146,13 @@ var (
 	bytes   = perPartition("millstream_partition_proposed_bytes_total", "Bytes of record batches in proposed entries.")
 	stalls  = perPartition("millstream_partition_intake_stalls_total",
 		"Times that intake waited because too much was uncommitted.")
-	leaders = perPartition("millstream_partition_leader_changes_total", "Leaders that this replica has seen come.")
+	leaders = perPartition("millstream_partition_leader_changes_total", "Changes of the leader that this replica has seen.")
 
 	compactions = perPartition("millstream_partition_compactions_total",
-		"Passes of log compaction; left out, like the next three, where there was none.")
+		"Passes of log compaction; the compaction metrics are omitted until the first.")
 	compactRead = perPartition("millstream_partition_compaction_read_bytes_total", "Bytes of entries before compaction.")
 	compactLeft = perPartition("millstream_partition_compaction_left_bytes_total", "Bytes of entries after compaction.")
-	dirty       = perPartition("millstream_partition_dirty_entries", "Entries that the last pass left to a later one.")
+	dirty       = perPartition("millstream_partition_dirty_entries", "Entries that the last compaction left to a later one.")
 
 	readOnly = perPartition("millstream_partition_read_only", "1 where damage keeps a partition from taking writes.")
 	damaged  = perPartition("millstream_partition_damaged_ranges",

@@ -35,7 +35,9 @@ func newStreams(r *prometheus.Registry) *Streams {
 		deadLetters: counter(r, "millstream_queue_dead_records_total", "Dead letters that queues on this node have written."),
 		queues:      gauge(r, "millstream_queue_awake_queues", "Queues of the streams that have an actor on this node."),
 
-		unrepublished: counter(r, "millstream_stream_unrepublished_records_total", "Records that streams have dropped instead of republishing."),
+		unrepublished: counter(r, "millstream_stream_unrepublished_records_total",
+			"Records that were not republished: the subject is invalid, the owner's permissions are missing or not yet known, "+
+				"the leader has no NATS listener, or over 64 MiB came at once."),
 		republishGaps: counter(r, "millstream_stream_republish_restarts_total",
 			"Starts of republishing streams on this node, before each of which records may not have been republished."),
 	}

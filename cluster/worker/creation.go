@@ -28,8 +28,8 @@ func creationKeys(given connect.Config) (keys []connect.Key) {
 		keys = append(keys,
 			connect.Key{Name: prefix + "include", Type: connect.List, Doc: "patterns of the topics of the group"},
 			connect.Key{Name: prefix + "exclude", Type: connect.List, Doc: "patterns of topics that it leaves out"},
-			connect.Key{Name: prefix + "partitions", Type: connect.Int, Min: -1, Max: placement.MaxPartitions, Doc: "of its topics"},
-			connect.Key{Name: prefix + "replication.factor", Type: connect.Int, Min: -1, Max: 1<<15 - 1, Doc: "of its topics"},
+			connect.Key{Name: prefix + "partitions", Type: connect.Int, Min: -1, Max: placement.MaxPartitions, Doc: "partitions of its topics"},
+			connect.Key{Name: prefix + "replication.factor", Type: connect.Int, Min: -1, Max: 1<<15 - 1, Doc: "replicas of its topics"},
 			connect.Key{Name: prefix, Prefix: true, Doc: "further settings of its topics"})
 	}
 	return keys

@@ -128,12 +128,12 @@ var keys = append([]*key{
 	},
 	{
 		name: KeyTimestampBefore, kind: TypeLong, preset: none, max: Unbounded,
-		doc: "How many milliseconds the timestamp of a record may lie before its append; not for LogAppendTime.",
+		doc: "How many milliseconds the timestamp of a record may precede its append; not for LogAppendTime.",
 		set: func(t *Topic, value string) { t.TimestampBeforeMs = atLeast0(value, Unbounded) },
 	},
 	{
 		name: KeyTimestampAfter, kind: TypeLong, preset: strconv.Itoa(DefaultTimestampAfterMs), max: Unbounded,
-		doc: "How many milliseconds the timestamp of a record may lie behind its append; not for LogAppendTime.",
+		doc: "How many milliseconds the timestamp of a record may follow its append; not for LogAppendTime.",
 		set: func(t *Topic, value string) { t.TimestampAfterMs = atLeast0(value, DefaultTimestampAfterMs) },
 	},
 	{
@@ -174,7 +174,7 @@ var keys = append([]*key{
 	},
 	{
 		name: KeyMinDirtyRatio, kind: TypeDouble, preset: ratio(DefaultDirtyRatio),
-		doc: "Part of a partition's bytes that was written since its last compaction, at which the next one begins.",
+		doc: "The share of a partition's bytes written since its last compaction at which the next one begins.",
 		set: func(t *Topic, value string) {
 			if f, ok := asRatio(value); ok {
 				t.DirtyRatio = f
@@ -183,7 +183,7 @@ var keys = append([]*key{
 	},
 	{
 		name: KeyStream, kind: TypeString, spell: spellStream,
-		doc: "The subjects that NATS clients publish to the topic with, and what its stream keeps, as JSON. Only for one partition.",
+		doc: "The subjects and limits of the topic's JetStream stream, as JSON; NATS clients set it. Only for one partition.",
 		set: func(t *Topic, value string) { t.Stream = storedStream(value) },
 	},
 	{

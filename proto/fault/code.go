@@ -19,111 +19,111 @@ const (
 	FamilyDamage        // page someone
 )
 
-// The codes. Names follow Kafka's error table where it has one.
+// The codes. Names follow Kafka's error table where it has one. The comments are the meanings in docs/reference/errors.md.
 const (
-	None Code = iota
-	Unknown
-	OffsetOutOfRange
-	CorruptRecord
-	UnknownTopicOrPartition
-	LeaderNotAvailable
-	NotLeader
-	RequestTimedOut
-	RecordTooLarge
-	CoordinatorLoadInProgress
-	CoordinatorNotAvailable
-	NotCoordinator
-	InvalidTopic
-	RecordListTooLarge
-	NotEnoughReplicas
-	InvalidRequiredAcks
-	IllegalGeneration
-	UnknownMember
-	UnsupportedVersion
-	TopicAlreadyExists
-	InvalidPartitions
-	InvalidReplicationFactor
-	InvalidReplicaAssignment
-	InvalidConfig
-	NotController
-	InvalidRequest
-	UnsupportedFormat
-	PolicyViolation
-	OutOfOrderSequence
-	DuplicateSequence
-	InvalidProducerEpoch
-	InvalidTransactionState
-	StorageError
-	UnknownProducer
-	FencedLeaderEpoch
-	UnknownLeaderEpoch
-	UnsupportedCompression
-	OffsetNotAvailable
-	ProducerFenced
-	InvalidRecord
-	UnknownTopicID
-	InconsistentTopicID
-	InvalidTimestamp
-	ThrottlingQuotaExceeded
-	DiskFull
-	Closing
-	OffsetMetadataTooLarge
-	InconsistentGroupProtocol
-	InvalidGroupID
-	InvalidSessionTimeout
-	RebalanceInProgress
-	NonEmptyGroup
-	GroupIDNotFound
-	MemberIDRequired
-	GroupMaxSizeReached
-	FencedInstanceID
-	GroupSubscribedToTopic
-	Unreachable // made by a client: the connection broke or could not be made
-	UnknownApp  // no application of that name runs here
-	UnknownStore
-	TaskNotRunning // the task that has the rows starts, is restored, or has ended
-	TransactionalIDRefused
-	InvalidProducerIDMapping
-	InvalidTransactionTimeout
-	ConcurrentTransactions
-	TransactionCoordinatorFenced
-	OperationNotAttempted
-	UnstableOffsetCommit
-	TransactionalIDNotFound
-	TransactionAbortable
-	ConditionFailed    // the end of the log, or a definition, is not as the request expects; nothing was changed
-	RecordNotFound     // the stream has no such record, or no more
-	UnknownQueue       // the topic has no queue of that name
-	QueueAlreadyExists // with other settings
-	SubjectsOverlap    // another stream takes some of the subjects
-	TopicDenied        // no rule allows it, whether the topic exists or not
-	GroupDenied
-	ClusterDenied
-	TransactionalIDDenied
-	SubjectDenied
-	AuthenticationFailed // nobody has logged in, the login is wrong, or it is over
-	LoginUnavailable     // a login cannot be checked now
-	UnsupportedSASLMechanism
-	IllegalSASLState
-	ResourceNotFound // no such user or credential
-	DuplicateResource
-	UnacceptableCredential
-	FencedMemberEpoch
-	UnreleasedInstanceID
-	UnsupportedAssignor
-	StaleMemberEpoch
-	InvalidRegularExpression
-	InvalidRecordState
-	ShareSessionNotFound
-	InvalidShareSessionEpoch
-	ShareSessionLimitReached
-	UnknownActorType // the application has no virtual actors of that type
-	ActorFailed      // the actor's handler rejected the call, or failed
-	RequestIDReused  // an earlier request with that id had another message
-	AppNotRunning    // the application exists, but is stopped, paused or without a worker
-	TooManyCalls     // too many calls of actors are waiting
-	WorkerReplaced   // another version of the application has taken over
-	codeCount
+	None                         Code = iota // no error
+	Unknown                                  // an unexpected failure, or an error that this build does not know
+	OffsetOutOfRange                         // the offset is before the start of the partition, or after its end
+	CorruptRecord                            // a batch fails its checksum, or is malformed
+	UnknownTopicOrPartition                  // the topic or partition does not exist, or this node does not know it yet
+	LeaderNotAvailable                       // the partition has no leader at present
+	NotLeader                                // this node does not lead the partition
+	RequestTimedOut                          // the time ran out; the request may still take effect
+	RecordTooLarge                           // a record or batch is above the size limit
+	CoordinatorLoadInProgress                // the coordinator is still loading its groups or transactions
+	CoordinatorNotAvailable                  // the group or transactional id has no coordinator at present
+	NotCoordinator                           // another node coordinates the group or transactional id
+	InvalidTopic                             // the topic's name is invalid, or the topic does not allow the operation
+	RecordListTooLarge                       // the request, or its batches for one partition, are too large
+	NotEnoughReplicas                        // too few replicas are in sync to accept the write
+	InvalidRequiredAcks                      // acks is not 0, 1 or -1
+	IllegalGeneration                        // the group has rebalanced since the member joined; it must join again
+	UnknownMember                            // the group does not have that member; it must join again
+	UnsupportedVersion                       // the request's version or feature is not supported, or not by all nodes yet
+	TopicAlreadyExists                       // a topic has that name already
+	InvalidPartitions                        // the number of partitions is invalid
+	InvalidReplicationFactor                 // the replication factor is invalid, or there are too few nodes for it
+	InvalidReplicaAssignment                 // the list of nodes for a partition's replicas is invalid
+	InvalidConfig                            // a setting is unknown, has an invalid value, or contradicts another
+	NotController                            // this node is not the controller
+	InvalidRequest                           // the request is malformed or contradictory; the message says how
+	UnsupportedFormat                        // the batch has a record format that is not supported
+	PolicyViolation                          // a limit or a rule of the cluster forbids it; the message says which
+	OutOfOrderSequence                       // an idempotent producer has skipped a sequence number
+	DuplicateSequence                        // an idempotent producer has written these sequence numbers before
+	InvalidProducerEpoch                     // the producer's epoch is outdated
+	InvalidTransactionState                  // the transaction's state does not allow the operation
+	StorageError                             // a disk has failed, or stored data is damaged or cannot be read
+	UnknownProducer                          // the partition has no state for this idempotent producer
+	FencedLeaderEpoch                        // the request's leader epoch is older than the node's
+	UnknownLeaderEpoch                       // the request's leader epoch is newer than the node's
+	UnsupportedCompression                   // the compression is unknown, or too new for the request's version
+	OffsetNotAvailable                       // the offset cannot be given or read yet, as after an election or until a repair
+	ProducerFenced                           // a newer producer has the same transactional id
+	InvalidRecord                            // a record fails validation, such as one without a key in a compacted topic
+	UnknownTopicID                           // no topic has that id
+	InconsistentTopicID                      // the topic has another id than the request expects
+	InvalidTimestamp                         // a record's timestamp is outside the topic's bounds
+	ThrottlingQuotaExceeded                  // a quota is used up, or too much work is waiting; slow down
+	DiskFull                                 // the node has no disk space for the write
+	Closing                                  // the node is shutting down
+	OffsetMetadataTooLarge                   // the metadata of a committed offset is too large
+	InconsistentGroupProtocol                // the member's protocol or assignors do not fit those of the group
+	InvalidGroupID                           // the group id is invalid
+	InvalidSessionTimeout                    // the session timeout is outside the allowed range
+	RebalanceInProgress                      // the group is rebalancing; the member must join again
+	NonEmptyGroup                            // the operation needs a group without members
+	GroupIDNotFound                          // the group does not exist
+	MemberIDRequired                         // the member must join again with the id in the response
+	GroupMaxSizeReached                      // the group, or all groups together, have no room for the member
+	FencedInstanceID                         // a newer member has the same group instance id
+	GroupSubscribedToTopic                   // the offsets cannot be deleted while the group consumes the topic
+	Unreachable                              // made by a client: the connection broke or could not be made
+	UnknownApp                               // no application has that name
+	UnknownStore                             // the application has no state store of that name
+	TaskNotRunning                           // the task that has the rows is starting, restoring, or has ended
+	TransactionalIDRefused                   // the transactional id cannot be used for this request
+	InvalidProducerIDMapping                 // the producer id does not belong to the transactional id, which may have expired
+	InvalidTransactionTimeout                // the transaction timeout is not positive, or above the node's maximum
+	ConcurrentTransactions                   // the producer's previous transaction is still completing
+	TransactionCoordinatorFenced             // a newer coordinator has taken the transaction over
+	OperationNotAttempted                    // this part was not tried, because another part of the request failed
+	UnstableOffsetCommit                     // an open transaction has committed an offset for the partition
+	TransactionalIDNotFound                  // the transactional id is not known
+	TransactionAbortable                     // the transaction must be aborted; the producer can then begin another
+	ConditionFailed                          // the end of the log, or a definition, is not as the request expects; nothing was changed
+	RecordNotFound                           // the stream has no such record, or no longer
+	UnknownQueue                             // the topic has no queue of that name
+	QueueAlreadyExists                       // a queue of that name exists with other settings
+	SubjectsOverlap                          // another stream takes some of the subjects
+	TopicDenied                              // no ACL allows it on the topic, whether that exists or not
+	GroupDenied                              // no ACL allows it on the group
+	ClusterDenied                            // no ACL allows it on the cluster
+	TransactionalIDDenied                    // no ACL allows it on the transactional id
+	SubjectDenied                            // no ACL allows it on the NATS subject
+	AuthenticationFailed                     // the credentials are missing, wrong or expired
+	LoginUnavailable                         // the credentials cannot be checked at present
+	UnsupportedSASLMechanism                 // the node does not offer that SASL mechanism
+	IllegalSASLState                         // a SASL request came out of order
+	ResourceNotFound                         // the user, connector, backup or other named thing does not exist
+	DuplicateResource                        // it exists already, or the request names it twice
+	UnacceptableCredential                   // the user name, password or SCRAM parameters are not acceptable
+	FencedMemberEpoch                        // the member's epoch is outdated; it must give up its partitions and join again
+	UnreleasedInstanceID                     // another member still has that group instance id
+	UnsupportedAssignor                      // the coordinator has no assignor of that name
+	StaleMemberEpoch                         // the member's epoch is outdated; its next heartbeat returns the current one
+	InvalidRegularExpression                 // the subscription's pattern is invalid or too large
+	InvalidRecordState                       // the acknowledged record is not held by this member; its lock may have expired
+	ShareSessionNotFound                     // the share session does not exist; the client must open another
+	InvalidShareSessionEpoch                 // the request's share session epoch is not the next one
+	ShareSessionLimitReached                 // the node has no room for another share session
+	UnknownActorType                         // the application has no virtual actors of that type
+	ActorFailed                              // the actor's handler rejected the call, or failed
+	RequestIDReused                          // an earlier request with that id had another message
+	AppNotRunning                            // the application exists, but is stopped, paused or without a worker
+	TooManyCalls                             // too many calls of actors are waiting
+	WorkerReplaced                           // another version of the application has taken over
+	codeCount                                // no code, but their number
 )
 
 type row struct {

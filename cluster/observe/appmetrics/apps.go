@@ -18,12 +18,15 @@ const maxWatermarks = 2048
 
 // The metrics of each application, for its tasks on this node.
 var (
-	appCPU     = describe("millstream_app_cpu_seconds_total", "Time that the tasks of an application have spent processing.", "app")
-	appMemory  = describe("millstream_app_memory_bytes", "Bytes of rows and outputs that the tasks hold in memory.", "app")
-	appDisk    = describe("millstream_app_disk_bytes", "Bytes of the tasks' state stores on disk.", "app")
-	appInput   = describe("millstream_app_input_records_total", "Records consumed from a topic.", "app", "topic")
-	appOutput  = describe("millstream_app_output_records_total", "Records produced to a topic.", "app", "topic")
-	appNodeIn  = describe("millstream_app_operator_in_records_total", "Records that an operator has received.", "app", "operator")
+	appCPU = describe("millstream_app_cpu_seconds_total",
+		"Time that the tasks of an application have worked, including waits in its functions or on the disk, but not Async calls.", "app")
+	appMemory = describe("millstream_app_memory_bytes",
+		"Bytes of rows and outputs that the tasks hold in memory, without what the application's functions hold.", "app")
+	appDisk   = describe("millstream_app_disk_bytes", "Bytes of the tasks' state stores on disk, at most 5 s old.", "app")
+	appInput  = describe("millstream_app_input_records_total", "Records consumed from a topic, except changelogs.", "app", "topic")
+	appOutput = describe("millstream_app_output_records_total", "Records produced to a topic, except changelogs.", "app", "topic")
+	appNodeIn = describe("millstream_app_operator_in_records_total",
+		"Records that an operator has received; retries count again.", "app", "operator")
 	appNodeOut = describe("millstream_app_operator_out_records_total", "Records that an operator has emitted.", "app", "operator")
 
 	appDegraded   = describe("millstream_app_degraded_records", DegradedHelp, "app", "reason")

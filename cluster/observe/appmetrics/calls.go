@@ -8,7 +8,9 @@ import (
 )
 
 var (
-	callRequests = describe("millstream_calls_requests_total", "Calls and sends of clients to actors, by outcome.",
+	callRequests = describe("millstream_calls_requests_total",
+		"Calls and sends of clients to actors, by kind (call or send) and outcome: ok; refused or failed by the handler; blocked; "+
+			"timed_out, with an unknown result; rejected before any handler ran. A retry counts again.",
 		"app", "type", "kind", "outcome")
 	callLatency  = describe("millstream_calls_duration_seconds", "Time from the arrival of an admitted call to its outcome.", "app", "type")
 	callsWaiting = describe("millstream_calls_waiting_requests", "Calls and sends that wait for their outcome.", "app", "type")

@@ -69,21 +69,22 @@ func (m *Metrics) QueriedPage(app string, rows int, err error) {
 
 // The metrics of each application's state.
 var (
-	stateGets   = describe("millstream_state_gets_total", "Single rows that tasks and queries asked for.", "app")
-	stateHits   = describe("millstream_state_cached_gets_total", "Of them, those that a cache answered.", "app")
-	stateWalks  = describe("millstream_state_walks_total", "Walks over rows.", "app")
-	stateFlush  = describe("millstream_state_applies_total", "Times that tasks brought changed rows to their databases.", "app")
-	stateRows   = describe("millstream_state_applied_rows_total", "Changed rows that were brought there.", "app")
-	stateBytes  = describe("millstream_state_applied_bytes_total", "Bytes of these rows, with some for each.", "app")
+	stateGets  = describe("millstream_state_gets_total", "Single rows that tasks and queries have read.", "app")
+	stateHits  = describe("millstream_state_cached_gets_total", "Reads of single rows that a cache has served.", "app")
+	stateWalks = describe("millstream_state_walks_total", "Scans over ranges of rows.", "app")
+	stateFlush = describe("millstream_state_applies_total", "Times that tasks have written changed rows to their state databases.", "app")
+	stateRows  = describe("millstream_state_applied_rows_total", "Changed rows written to state databases.", "app")
+	stateBytes = describe("millstream_state_applied_bytes_total",
+		"Bytes of changed rows written to state databases, with their overhead.", "app")
 	stateRests  = describe("millstream_state_rests_total", "Times that an unused database gave its memory back.", "app")
-	stateWakes  = describe("millstream_state_wakes_total", "Times that one of these was used again.", "app")
+	stateWakes  = describe("millstream_state_wakes_total", "Times that a resting state database was used again.", "app")
 	stateMemory = describe("millstream_state_memory_bytes", "Memory for rows that were written or read last.", "app")
 	stateOpen   = describe("millstream_state_databases", "State databases of tasks that run here.", "app")
-	stateIdle   = describe("millstream_state_resting_databases", "Of them, those that have nothing in memory.", "app")
+	stateIdle   = describe("millstream_state_resting_databases", "State databases that have nothing in memory.", "app")
 
 	queryCalls  = describe("millstream_query_calls_total", "Queries of an application's stores.", "app", "call")
-	queryFailed = describe("millstream_query_failures_total", "Of them, those that ended in an error.", "app")
-	queryRows   = describe("millstream_query_rows_total", "Rows that were given to who asked.", "app")
+	queryFailed = describe("millstream_query_failures_total", "Queries of stores that ended in an error.", "app")
+	queryRows   = describe("millstream_query_rows_total", "Rows that queries of stores have returned.", "app")
 )
 
 // Describe implements prometheus.Collector.

@@ -9,17 +9,17 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// The exit codes.
+// The exit codes. The comments are the meanings in docs/reference/commands.md.
 const (
-	exitOK          = 0
-	exitFailure     = 1
-	exitUsage       = 2
-	exitNotFound    = 3
-	exitConflict    = 4
-	exitDenied      = 5
-	exitUnreachable = 6
-	exitPartial     = 7
-	exitInterrupted = 130
+	exitOK          = 0   // success
+	exitFailure     = 1   // failure
+	exitUsage       = 2   // usage error
+	exitNotFound    = 3   // not found
+	exitConflict    = 4   // already exists, or conflict
+	exitDenied      = 5   // TLS, authentication or authorization failed
+	exitUnreachable = 6   // unreachable, or timed out
+	exitPartial     = 7   // partial success
+	exitInterrupted = 130 // interrupted
 )
 
 // failure is what a person is told: what did not work, why, and what to try. Each is one line.

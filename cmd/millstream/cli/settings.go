@@ -91,26 +91,27 @@ func splitList(v string) []string {
 
 // placeSettings say where a member is.
 var placeSettings = []setting{
-	{"data", "", "directory of the log", func(c *serverConfig, v string) error {
+	{"data", "", "data directory; required", func(c *serverConfig, v string) error {
 		c.member.DataDir = v
 		return nil
 	}},
-	{"insecure", "false", "allow listeners beyond loopback without TLS and logins",
+	{"insecure", "false", "allow listeners beyond loopback without TLS and authentication",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.Insecure, v) }},
-	textSetting(listenKey, "host of the listeners that name none; 0.0.0.0 is every address of the machine",
+	textSetting(listenKey, "host for listeners without their own address, each on its usual port; 0.0.0.0 is all interfaces",
 		func(c *serverConfig) *string { return &c.listen }),
 	{"kafka.listen", defaultBrokers, "address of the Kafka listener; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.Kafka = v
 			return nil
 		}},
-	{"kafka.advertise", "", "address that Kafka clients are told; empty is the one listened on, or the machine's name",
+	{"kafka.advertise", "", "address advertised to Kafka clients; empty is the listen address, or the host name " +
+		"if listen or a secured listener is on 0.0.0.0",
 		func(c *serverConfig, v string) error {
 			c.member.AdvertisedKafka = v
 			return nil
 		}},
 	{"kafka.listeners", "", "more Kafka listeners, for clients in other networks: NAME=HOST:PORT with commas", takeListeners},
-	{"kafka.advertised_listeners", "", "addresses that their clients are told, in the same form; empty is those listened on",
+	{"kafka.advertised_listeners", "", "advertised addresses of kafka.listeners, in the same form; empty is their listen addresses",
 		takeAdvertisedListeners},
 	{"kafka.commit_by_topic_id", "false", "announce OffsetCommit version 10, which has topic ids instead of names",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.KafkaCommitByTopicID, v) }},
@@ -119,62 +120,63 @@ var placeSettings = []setting{
 			c.member.GRPC = v
 			return nil
 		}},
-	textSetting("grpc.advertise", "address that is shown for gRPC; empty is the one listened on",
+	textSetting("grpc.advertise", "gRPC address that cluster ls shows; empty is the listen address",
 		func(c *serverConfig) *string { return &c.member.AdvertisedGRPC }),
-	{natsKey, defaultNATS, "address of the NATS listener; empty closes it, and so does a default that is in use",
+	{natsKey, defaultNATS, "address of the NATS listener; empty closes it. If the default is in use, the node warns and starts without it",
 		func(c *serverConfig, v string) error {
 			c.member.NATS = v
 			return nil
 		}},
-	textSetting("nats.advertise", "address that NATS clients are told; empty is the one listened on",
+	textSetting("nats.advertise", "address advertised to NATS clients; empty is the listen address",
 		func(c *serverConfig) *string { return &c.member.AdvertisedNATS }),
 	textSetting(webSocketKey, "address of the WebSocket listener for NATS clients, such as 127.0.0.1:9222; empty closes it",
 		func(c *serverConfig) *string { return &c.member.NATSWebSocket }),
-	{originsKey, "", "origins of the web pages that may connect to it, with commas; empty is none",
+	{originsKey, "", "origins of the web pages that may connect to the WebSocket listener, with commas; empty allows no page",
 		func(c *serverConfig, v string) error {
 			c.member.NATSWebSocketOrigins = splitList(v)
 			return nil
 		}},
 	textSetting(postgresKey, "address of the PostgreSQL listener, such as "+defaultPostgres+"; empty closes it",
 		func(c *serverConfig) *string { return &c.member.Postgres }),
-	{"http.listen", defaultHTTP, "address of SQL, connectors, the schema registry, metrics, health and profiles; empty closes it",
+	{"http.listen", defaultHTTP, "address of the HTTP listener: console, HTTP APIs, SQL, metrics, health and profiles; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.HTTP = v
 			return nil
 		}},
-	{"http.advertise", "", "address of this node that consumers of the REST proxy are told; empty is the one that they have asked",
+	{"http.advertise", "", "address advertised to consumers of the REST proxy; empty is the address of their request",
 		func(c *serverConfig, v string) error {
 			c.member.AdvertisedHTTP = v
 			return nil
 		}},
-	{"http.hosts", "", "host names of the HTTP listener beside addresses and localhost, with commas; empty is any, or none on loopback",
+	{"http.hosts", "", "host names accepted besides IP addresses and localhost, with commas, against DNS rebinding; " +
+		"empty accepts any name, but none on loopback without TLS",
 		func(c *serverConfig, v string) error {
 			c.member.HTTPHosts = splitList(v)
 			return nil
 		}},
-	{"join", "", "link addresses of a cluster's nodes, with commas; a new node joins them, or founds the cluster with them",
+	{"join", "", "link addresses of the nodes to join, or to form a new cluster with, with commas",
 		func(c *serverConfig, v string) error {
 			c.member.Join = splitList(v)
 			return nil
 		}},
-	{"link.listen", "", "address for other nodes; empty keeps the node alone, or is " + cluster.DefaultLink + " with join",
+	{"link.listen", "", "listener for other nodes; empty means standalone, or " + cluster.DefaultLink + " with join",
 		func(c *serverConfig, v string) error {
 			c.member.Link = v
 			return nil
 		}},
-	{"link.advertise", "", "address that other nodes are told; empty is the one listened on",
+	{"link.advertise", "", "address advertised to other nodes; empty is the listen address",
 		func(c *serverConfig, v string) error {
 			c.member.AdvertisedLink = v
 			return nil
 		}},
-	{secretKey, "", "what all nodes know, at least 16 random characters; needed beyond loopback",
+	{secretKey, "", "cluster secret of at least 16 random characters; required beyond loopback",
 		func(c *serverConfig, v string) error {
 			c.member.ClusterSecret = v
 			return nil
 		}},
-	textSetting("link.secret_file", "file with that secret, by which it can be changed while nodes run",
+	textSetting("link.secret_file", "file with the cluster secret, which allows rotation without restarts",
 		func(c *serverConfig) *string { return &c.member.ClusterSecretFile }),
-	{"rack", "", "what fails together with this node, a rack or a zone; replicas and standbys are spread over them",
+	{"rack", "", "rack or zone of this node; replicas and standbys are spread across racks, and consumers can fetch from their own",
 		func(c *serverConfig, v string) error {
 			c.member.Rack = v
 			return nil
@@ -183,15 +185,15 @@ var placeSettings = []setting{
 
 // workSettings say how it works.
 var workSettings = []setting{
-	{"topics.auto_create", "false", "make a topic when it is first used",
+	{"topics.auto_create", "false", "create a topic when it is first used",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.AutoCreateTopics, v) }},
-	{"topics.default_partitions", "1", "partitions of a topic whose maker names none",
+	{"topics.default_partitions", "1", "default partition count of new topics",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.DefaultPartitions, v) }},
-	{"topics.default_replicas", "0", "replicas of a topic whose maker names no number; 0 is 3 with three nodes or more, else 1",
+	{"topics.default_replicas", "0", "default replication factor; 0 is 3 with three or more nodes, otherwise 1",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.DefaultReplicas, v) }},
-	{"tasks.workers", "0", "steps of stream tasks that run at the same time; 0 is one for each processor",
+	{"tasks.workers", "0", "steps of stream tasks that run at the same time, not counting those that have run for over 2 s; 0 is one per CPU",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.TaskWorkers, v) }},
-	{"tasks.commit_interval", "100ms", "how often a stream task notes what it has finished",
+	{"tasks.commit_interval", "100ms", "how often a stream task commits",
 		func(c *serverConfig, v string) error { return takeDuration(&c.member.CommitInterval, v) }},
 	{"tasks.state_bytes", "134217728", "memory for the stores of all stream tasks, in bytes",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.StateBytes, v) }},
@@ -201,15 +203,16 @@ var workSettings = []setting{
 		func(c *serverConfig, v string) error { return takeDuration(&c.member.OffsetsRetention, v) }},
 	{"transactions.max_timeout", "15m", "longest timeout that a transactional producer may ask for",
 		func(c *serverConfig, v string) error { return takeDuration(&c.member.MaxTransactionTimeout, v) }},
-	{"transactions.id_expiration", "168h", "how long a transactional id is kept that nobody uses",
+	{"transactions.id_expiration", "168h", "how long an unused transactional id is kept",
 		func(c *serverConfig, v string) error { return takeDuration(&c.member.TransactionalIDExpiration, v) }},
-	{"storage.bucket_bytes", "1073741824", "size at which the next log bucket is begun, in bytes; less on small volumes",
+	{"storage.bucket_bytes", "1073741824", "size of a log bucket, in bytes; less on small volumes",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.BucketBytes, v) }},
 	{"storage.tail_cache_bytes", "33554432", "memory for recent batches, over all partitions, in bytes",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.TailCacheBytes, v) }},
 	{"storage.accept_loss", "false", "start on a log that has lost durable writes, and give them up",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.AcceptLoss, v) }},
-	{"storage.scrub_interval", "168h", "how often the whole log is verified in the background; 0 is never", takeScrubInterval},
+	{"storage.scrub_interval", "168h", "how often the whole log is verified in the background, at 16 MiB/s and first within an hour " +
+		"of the start; 0 is never", takeScrubInterval},
 	{"log.level", "info", "debug, info, warn or error", func(c *serverConfig, v string) error {
 		if err := c.logLevel.UnmarshalText([]byte(v)); err != nil {
 			return fmt.Errorf("%q is none of debug, info, warn, error", v)

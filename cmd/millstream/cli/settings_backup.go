@@ -23,7 +23,7 @@ var backupSettings = []setting{
 		func(c *serverConfig, v string) error { return takeInt(&c.backup.Retention.Keep, v) }},
 	{"backup.keep_for", "0s", "the schedule also keeps backups that are younger than this",
 		func(c *serverConfig, v string) error { return takeDuration(&c.backup.Retention.KeepFor, v) }},
-	{"backup.rate", "0", "bytes per second that a node uploads for a backup, such as 50MiB; 0 is no limit",
+	{"backup.rate", "0", "bytes per second that a node transfers for a backup or a topic restore, such as 50MiB; 0 is no limit",
 		func(c *serverConfig, v string) error { return takeRate(&c.backup.Rate, v) }},
 	{"backup.exclude", "", "topics that backups at backup.url leave out: names or patterns such as logs-*, with commas",
 		func(c *serverConfig, v string) error {

@@ -29,7 +29,8 @@ var connectSettings = []setting{
 		func(c *serverConfig) *string { return &c.connect.files }),
 	textSetting("connect.secrets", "folder with the files that ${file:NAME} in the settings of a connector reads",
 		func(c *serverConfig) *string { return &c.connect.secrets }),
-	{connectEnvKey, "CONNECT_*", "variables that ${env:NAME} in the settings of a connector reads: comma-separated patterns", takeVariables},
+	{connectEnvKey, "CONNECT_*", "comma-separated patterns of the variables that ${env:NAME} in the settings of a connector may read; " +
+		"never the node's own", takeVariables},
 	{programsKey, "", "a program that connectors may start, as `NAME=COMMAND`; may be repeated", takePrograms},
 	{"connect.max_connectors", fmt.Sprint(worker.DefaultConnectors), "maximum number of connectors in the cluster",
 		func(c *serverConfig, v string) error { return takeInt(&c.connect.limits.Connectors, v) }},

@@ -74,7 +74,7 @@ var s3Settings = []setting{
 		func(c *serverConfig) *string { return &c.s3.CA }),
 	textSetting("s3.access_key_id", "access key for S3; empty is AWS_ACCESS_KEY_ID, or that of the profile",
 		func(c *serverConfig) *string { return &c.s3.AccessKeyID }),
-	{s3SecretKey, "", "secret of that key, or " + inFile + "PATH", func(c *serverConfig, v string) (err error) {
+	{s3SecretKey, "", "secret of s3.access_key_id, or " + inFile + "PATH", func(c *serverConfig, v string) (err error) {
 		if file, ok := strings.CutPrefix(v, inFile); ok {
 			v, err = readSecret(file)
 		}

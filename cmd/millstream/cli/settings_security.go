@@ -32,12 +32,13 @@ var securitySettings = []setting{
 		func(c *serverConfig, v string) error { return takeBool(&c.secure, v) }},
 	textSetting("secure_dir", "directory of the files of --secure; empty is the folder "+secureFolder+" of the data directory",
 		func(c *serverConfig) *string { return &c.secureDir }),
-	textSetting("tls.cert", "PEM file with the certificate chain of all listeners",
+	textSetting("tls.cert", "PEM file with the certificate chain of all listeners, leaf first",
 		func(c *serverConfig) *string { return &c.member.Security.TLS.Cert }),
-	textSetting("tls.key", "PEM file with its key", func(c *serverConfig) *string { return &c.member.Security.TLS.Key }),
+	textSetting("tls.key", "PEM file with the key of tls.cert", func(c *serverConfig) *string { return &c.member.Security.TLS.Key }),
 	textSetting("tls.client_ca", "PEM file with the CAs of the client certificates that may authenticate (mTLS)",
 		func(c *serverConfig) *string { return &c.member.Security.TLS.ClientCA }),
-	{adminKey, "", "file:PATH with the password of the user admin; it turns authentication on", takeAdmin},
+	{adminKey, "", "file:PATH with the password of the user admin, which turns authentication on; in YAML or the environment, " +
+		"also the password itself", takeAdmin},
 	{"security.super_users", "", "users who need no ACL, separated by semicolons", func(c *serverConfig, v string) error {
 		c.member.Security.SuperUsers = splitUsers(v)
 		return nil

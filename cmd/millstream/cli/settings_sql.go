@@ -21,15 +21,17 @@ var sqlSettings = []setting{
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.Queries, v) }},
 	{"sql.query_tasks", fmt.Sprint(statements.DefaultTasks), "maximum number of tasks per persistent query",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.Tasks, v) }},
-	{"sql.query_state_bytes", fmt.Sprint(int64(statements.DefaultStateBytes)), "state on disk above which a persistent query is paused",
+	{"sql.query_state_bytes", fmt.Sprint(int64(statements.DefaultStateBytes)), "state on disk above which a persistent query is paused; " +
+		"also the limit of a node's indexes",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.SQL.Limits.StateBytes, v) }},
 	{"sql.max_sessions", fmt.Sprint(transient.DefaultSessions), "maximum number of client queries that a node runs at the same time",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.Sessions, v) }},
-	{"sql.session_bytes", fmt.Sprint(transient.DefaultSessionBytes), "memory for the state of one such query, in bytes",
+	{"sql.session_bytes", fmt.Sprint(transient.DefaultSessionBytes), "memory for the state of one client query, in bytes",
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.SQL.Limits.SessionBytes, v) }},
-	{"sql.session_time", "24h", "how long one such query may last",
+	{"sql.session_time", "24h", "maximum duration of a client query",
 		func(c *serverConfig, v string) error { return takeDuration(&c.member.SQL.Limits.SessionTime, v) }},
-	{"sql.scan_rows", fmt.Sprint(transient.DefaultScanRows), "maximum rows that a table query returns with neither a key nor LIMIT",
+	{"sql.scan_rows", fmt.Sprint(transient.DefaultScanRows), "maximum rows that a table query returns with " +
+		"neither a key nor LIMIT, except COPY TO",
 		func(c *serverConfig, v string) error { return takeInt(&c.member.SQL.Limits.ScanRows, v) }},
 }
 
