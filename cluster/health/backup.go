@@ -46,7 +46,7 @@ func Backup(reports []placement.BackupReport) (_ Check, found bool) {
 		says = append(says, "two clusters write to backup.url: backup "+otherWriter+" is of a copy of this cluster, or of its original, "+
 			"which may have pruned earlier ones")
 		remedy = "give each cluster its own backup.url, and then run `millstream backup create`; if the warning stays, " +
-			"see Rehearsals in docs/operate/backups.md"
+			"see docs/operate/backups.md#rehearsals"
 	}
 	if skipped > 0 {
 		says = append(says, fmt.Sprintf("the last backup is partial (unavailable or damaged partitions: %d)", skipped))

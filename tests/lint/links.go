@@ -60,3 +60,21 @@ func slugs(text string) map[string]bool {
 	}
 	return out
 }
+
+// pagePath matches a page of the manual as the source names it: from the root of the repository, perhaps with an anchor.
+var pagePath = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
+
+// pagesOfReleases are the pages that the messages of released builds name. Users still follow them.
+const pagesOfReleases = "docs/worker-protocol.md" // 0.3.0
+
+// brokenPagePaths follows the paths of pages in the messages and comments of a source file.
+func brokenPagePaths(name, text string, read func(string) (string, bool)) []finding {
+	var out []finding
+	for _, named := range pagePath.FindAllString(text, -1) {
+		page, anchor, _ := strings.Cut(named, "#")
+		if target, there := read(page); !there || anchor != "" && !slugs(target)[anchor] {
+			out = append(out, finding{"link", name, named, fmt.Sprintf("names %s, which is not there", named)})
+		}
+	}
+	return out
+}
