@@ -47,9 +47,10 @@ tasks:
     cmds: [.ci/run format build newcode, go test ./tests/lint]
 
   gen:
-    desc: compile every .proto
-    dir: proto/gen
-    cmds: [go run .]
+    desc: compile every .proto, and write the generated pages of docs/reference
+    cmds:
+      - go run -C proto/gen .
+      - go test -tags node ./cmd/millstream ./cmd/millstream/cli ./cluster/observe ./cluster/gateway/kafka -run ReferenceOf -rewrite
 
   release:
     desc: "archives, Debian packages and container images, in dist/; task release -- -version 1.2.3 -platforms linux/amd64"

@@ -19,7 +19,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
 	"github.com/millstream-io/millstream/state/schema/languages"
-	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // Goal: the binary links every connector, and millstream-full is the same program. Method: every package below cluster/connectors
@@ -55,8 +54,8 @@ func TestEveryConnectorIsLinked(t *testing.T) {
 	}
 }
 
-// Goal: every connector has a page with all of its settings, and with a connector that a member takes as it stands there.
-// Method: the blocks of JSON in the documents are created, stopped, on a member; one with a wrong setting is the control.
+// Goal: every connector has a page with an example that a node takes as it stands there.
+// Method: the blocks of JSON in the documents are created, stopped, on a node; one with a wrong setting is the control.
 func TestConnectorPages(t *testing.T) {
 	all := plugins.All()
 	all.Formats, all.Files, all.Secrets = schemaconvert.All, t.TempDir(), t.TempDir()
@@ -75,7 +74,7 @@ func TestConnectorPages(t *testing.T) {
 	}
 	pages, _ := filepath.Glob("../../docs/connect/connectors/*.md")
 	others, _ := filepath.Glob("../../docs/connect/*.md")
-	pageOf := map[string]string{}
+	hasExample := map[string]bool{}
 	for _, page := range slices.Concat(others, []string{"../../README.md"}, pages) {
 		text, err := os.ReadFile(page)
 		if err != nil {
@@ -89,16 +88,14 @@ func TestConnectorPages(t *testing.T) {
 			if err = json.Unmarshal(block[1], &c); err == nil {
 				err = try(c)
 			}
-			if pageOf[c.Config["connector.class"]] = string(text); err != nil {
+			if hasExample[c.Config["connector.class"]] = true; err != nil {
 				t.Errorf("%s: %v\n%s", page, err, block[1])
 			}
 		}
 	}
 	for _, p := range all.Plugins {
-		if missing := slices.DeleteFunc(slices.Clone(p.Keys), func(k connect.Key) bool {
-			return strings.Contains(pageOf[p.Name], "`"+k.Name)
-		}); len(missing) > 0 {
-			t.Errorf("no page has a connector of %s and the setting %s", p.Name, missing[0].Name)
+		if !hasExample[p.Name] {
+			t.Errorf("no page has an example of %s", p.Name)
 		}
 	}
 }

@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
-	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/integration"
+	"github.com/millstream-io/millstream/tests/reference"
 )
 
-// userPages are the documents that tell users what to type.
+// userPages are the written documents that tell users what to type.
 func userPages(t *testing.T) map[string]string {
 	t.Helper()
 	names := slices.DeleteFunc(filesIn(t, "docs", ".md"), func(name string) bool { return strings.HasPrefix(name, "design/") })
@@ -33,7 +33,9 @@ func userPages(t *testing.T) map[string]string {
 	pages := map[string]string{"README.md": harness.Page(t, "README.md"), "SECURITY.md": harness.Page(t, "SECURITY.md")}
 	for _, n := range names {
 		name := "docs/" + n
-		pages[name] = harness.Page(t, name)
+		if text := harness.Page(t, name); !strings.HasPrefix(text, reference.Marker) {
+			pages[name] = text
+		}
 	}
 	return pages
 }
@@ -105,7 +107,10 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 		everything.WriteString(text)
 	}
 	options := append(optionsIn(everything.String()), "--door", "--members") // aliases that help leaves out
-	keys := firstCells(t, "docs/operate/operating.md", "## Configuration")
+	everything.WriteString(harness.Page(t, "docs/reference/settings.md"))    // it has the variables of the settings
+	for _, name := range filesIn(t, "cluster/connectors/exec", ".go") {      // these connectors set variables for their programs
+		everything.WriteString(harness.Page(t, "cluster/connectors/exec/"+name))
+	}
 	checked := 0
 	for name, text := range userPages(t) {
 		var typed []string
@@ -131,8 +136,7 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 			}
 		}
 		for _, v := range regexp.MustCompile(`MILLSTREAM_[A-Z_]+`).FindAllString(text, -1) {
-			key := func(k string) bool { return "MILLSTREAM_"+strings.ToUpper(strings.ReplaceAll(k, ".", "_")) == v }
-			if !strings.Contains(everything.String(), v) && !slices.ContainsFunc(keys, key) {
+			if !strings.Contains(everything.String(), v) {
 				t.Errorf("%s: nothing reads the variable %s", name, v)
 			}
 		}
@@ -209,35 +213,6 @@ func (h helped) wrong(words []string) string {
 
 var isOption = regexp.MustCompile(`^--?[a-zA-Z]`) // and not -10
 
-// Goal: the tables of settings are complete. Method: compare them with what print-config prints, and with the topic keys that
-// the engine knows.
-func TestDocumentsHaveEverySetting(t *testing.T) {
-	var keys []string
-	section := ""
-	for line := range strings.Lines(run(t, "server", "print-config")) {
-		key, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "# "), ":") // shares of memory are comments
-		switch {
-		case !strings.HasPrefix(line, " ") && value == "":
-			section = key + "."
-		case !strings.HasPrefix(line, " "):
-			keys = append(keys, key)
-		default:
-			keys = append(keys, section+key)
-		}
-	}
-	same(t, "settings of a server", firstCells(t, "docs/operate/operating.md", "## Configuration"), keys)
-	same(t, "settings of a topic", firstCells(t, "docs/clients/kafka.md", "## Topic settings"), config.Keys())
-	for section, entries := range map[string][]config.Entry{
-		"## Group settings": config.DescribeGroup(config.DefaultGroup()), "## Broker settings": config.DescribeCluster(config.Cluster{}),
-	} {
-		var keys []string
-		for _, e := range entries {
-			keys = append(keys, e.Key)
-		}
-		same(t, section, firstCells(t, "docs/clients/kafka.md", section), keys)
-	}
-}
-
 // Goal: what the documents say of a running member is true: the lines of the page on the command line work in their order,
 // the HTTP routes answer, and the requests of the Kafka protocol are those that are served. Method: try all of it on the
 // demonstration, with its own addresses in the place of those of the cluster "staging", and short measurements.
@@ -268,8 +243,9 @@ func TestDocumentsOnARunningMember(t *testing.T) {
 		}
 	}
 	var told []string
+	requests := harness.Page(t, "docs/reference/kafka-requests.md")
 	row := regexp.MustCompile(`\n\| \w+ \| (\d+) \| (\d+)(?: to (\d+))? \|`)
-	for _, m := range row.FindAllStringSubmatch(strings.ReplaceAll(harness.Page(t, "docs/clients/kafka.md"), "\n", "\n\n"), -1) {
+	for _, m := range row.FindAllStringSubmatch(strings.ReplaceAll(requests, "\n", "\n\n"), -1) {
 		if m[3] == "" {
 			m[3] = m[2]
 		}

@@ -24,7 +24,7 @@ import (
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
-// Goal: the tools of Kafka 4.4 manage settings, features and all kinds of groups, and the table of requests in docs/clients/kafka.md is
+// Goal: the tools of Kafka 4.4 manage settings, features and all kinds of groups, and docs/reference/kafka-requests.md is
 // true. Method: the same commands with the same expected output on Apache Kafka and on three nodes; then what only Millstream does.
 func TestKafka4Tools(t *testing.T) {
 	t.Parallel()
@@ -99,7 +99,7 @@ func apiVersionsRequest() *kmsg.ApiVersionsRequest {
 
 // checkRequestTable compares a column of versions with what the server announces.
 func checkRequestTable(k *tools, column int) {
-	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "clients", "kafka.md"))
+	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "reference", "kafka-requests.md"))
 	k.check(err)
 	documented, announced := map[string]string{}, map[string]string{}
 	for _, row := range regexp.MustCompile(`(?m)^\| \w+ \| (\d+) \| ([^|]+) \| ([^|]+) \|`).FindAllStringSubmatch(string(page), -1) {
@@ -117,7 +117,7 @@ func checkRequestTable(k *tools, column int) {
 		announced[fmt.Sprint(api.ApiKey)] = versions
 	}
 	if !maps.Equal(documented, announced) {
-		k.t.Errorf("docs/clients/kafka.md has\n%v\nand the server announces\n%v", documented, announced)
+		k.t.Errorf("docs/reference/kafka-requests.md has\n%v\nand the server announces\n%v", documented, announced)
 	}
 }
 

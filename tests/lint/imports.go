@@ -21,13 +21,14 @@ var testPackages = []string{
 	"tests/connectworker",
 	"tests/kafkaserver", "cluster/security/login/logintest", "topology/connect/connecttest", "tests/servers",
 	"cluster/gateway/http/router/routertest",
-	"state/objectstore/objectstoretest", "cluster/clustertest", mirrorSiteTest,
+	"state/objectstore/objectstoretest", "cluster/clustertest", "tests/reference", mirrorSiteTest,
 }
 
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
 var realServers = []string{
 	"tests/harness", "tests/servers", "tests/kafkaserver", "tests/connectworker", "tests/capturing", "tests/integration",
 	"tests/counter", "tests/servers/mongoserver", "tests/servers/seaweedfs", "tests/sql/tpch", "tests/lakereaders",
+	"tests/reference", // it starts nothing, but the tests of every layer use it
 }
 
 // clientState is what topology may know of state: it links no engine.

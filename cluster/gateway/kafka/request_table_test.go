@@ -7,41 +7,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/millstream-io/millstream/proto/promise"
+	"github.com/millstream-io/millstream/tests/reference"
 )
 
-const (
-	requestsPage   = "../../../docs/clients/kafka.md"
-	requestsHeader = "| request | key | Millstream | Kafka 4.4 | note |\n|---|---|---|---|---|\n"
-)
-
-// Goal: docs/clients/kafka.md lists every request of Kafka 4.4 with the versions served here, and explains each gap. Method: generate the
-// table from served and testdata/kafka_requests.txt; -rewrite stores it. tests/foreign checks both columns against running servers.
-func TestRequestTableIsCurrent(t *testing.T) {
-	page, err := os.ReadFile(requestsPage)
-	before, rest, found := strings.Cut(string(page), requestsHeader)
-	if err != nil || !found {
-		t.Fatalf("%s has no table of requests: %v", requestsPage, err)
-	}
-	for strings.HasPrefix(rest, "|") {
-		_, rest, _ = strings.Cut(rest, "\n")
-	}
-	want := before + requestsHeader + requestRows(t) + rest
-	if *promise.Rewrite {
-		if err := os.WriteFile(requestsPage, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if string(page) != want {
-		t.Error("docs/clients/kafka.md is out of date: go test ./cluster/gateway/kafka -run RequestTable -rewrite")
-	}
+// Goal: the reference lists every request of Kafka 4.4 with the versions served here, and explains each gap. Method: generate the page
+// from served and testdata/kafka_requests.txt, and compare. tests/foreign checks both columns against running servers.
+func TestReferenceOfRequests(t *testing.T) {
+	p := reference.New("Kafka requests", "cluster/gateway/kafka and its testdata/kafka_requests.txt")
+	p.Paragraph(`These are the versions that a node and a Kafka 4.4 broker announce. Client metrics (keys 71 and 72), which
+Kafka announces only with
+a plugin, are not supported. [Kafka compatibility](../clients/kafka.md) lists the differences in behaviour.`)
+	p.Table("request, key, Millstream, Kafka 4.4, note", requestRows(t))
+	p.Keep(t, "../../../docs/reference/kafka-requests.md")
 }
 
-func requestRows(t *testing.T) string {
+func requestRows(t *testing.T) (rows [][]string) {
 	list, err := os.ReadFile("testdata/kafka_requests.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows, listed := "", 0
+	listed := 0
 	for line := range strings.Lines(string(list)) {
 		facts, note, _ := strings.Cut(strings.TrimSpace(line), "# ")
 		if facts == "" {
@@ -62,8 +47,7 @@ func requestRows(t *testing.T) string {
 		if note == "" && (ours == nil || ours.min > kafka.min || ours.max < kafka.max) {
 			t.Errorf("%s lacks versions that Kafka has, and no note says why", name)
 		}
-		row := fmt.Sprintf("| %s | %d | %s | %s | %s", name, kafka.key, versionsText(ours), versionsText(&kafka), note)
-		rows += strings.TrimSpace(row) + " |\n"
+		rows = append(rows, []string{name, strconv.Itoa(int(kafka.key)), versionsText(ours), versionsText(&kafka), note})
 	}
 	if listed != len(apis) {
 		t.Errorf("%d requests are served, and Kafka's list has %d of them", len(apis), listed)
