@@ -33,7 +33,6 @@ import (
 	"github.com/millstream-io/millstream/tests/reference"
 	"github.com/millstream-io/millstream/topology/actor/call"
 	"github.com/millstream-io/millstream/topology/actor/mailbox"
-	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/source"
@@ -146,7 +145,6 @@ var limitSections = []struct {
 		{"connectors in a cluster", count(worker.DefaultConnectors) + " (`connect.max_connectors`)"},
 		{"tasks of a connector", count(worker.DefaultTasks) + " (`connect.max_tasks`)"},
 		{"stored definition of a connector", size(definition.MaxBytes)},
-		{"nesting of a value", count(data.MaxDepth) + " levels"},
 	}, "More: the page of [each connector](../README.md#connect), and the ranges of [their settings](connectors.md)."},
 	{"Security", [][]string{
 		{"users", count(permit.MaxUsers)},
