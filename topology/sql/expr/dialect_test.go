@@ -233,7 +233,7 @@ func BenchmarkPostgres(t *testing.B) {
 
 // Goal: the manual has a table for each group of PostgreSQL's functions, as SHOW FUNCTIONS describes them. Method: compare.
 func TestPostgresManualIsComplete(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/sql/functions-postgres.md")
+	page, err := os.ReadFile("../../../docs/reference/sql-functions.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -196,7 +196,7 @@ func TestPatternsOfRows(t *testing.T) {
 
 // Goal: the manual has a row for each function as SHOW FUNCTIONS tells of it, and no other. Method: compare, and once with a row gone.
 func TestManualIsComplete(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/sql/functions.md")
+	page, err := os.ReadFile("../../../docs/reference/sql-functions.md")
 	if err != nil {
 		t.Fatal(err)
 	}

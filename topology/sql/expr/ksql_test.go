@@ -120,7 +120,7 @@ func TestKSQLRandomArguments(t *testing.T) {
 
 // Goal: the manual lists each function as DESCRIBE FUNCTION does. Method: its rows are made from the catalog.
 func TestKSQLManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/sql/functions-ksql.md")
+	page, err := os.ReadFile("../../../docs/reference/sql-functions.md")
 	if err != nil {
 		t.Fatal(err)
 	}
