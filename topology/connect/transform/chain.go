@@ -21,6 +21,7 @@ type link struct {
 	moves  mover // nil unless the step moves the fields of values
 	when   test  // nil: always
 	negate bool
+	copies []fieldCopy
 }
 
 // NewChain reads the settings transforms, transforms.*, predicates and predicates.*. kinds lists the types that
@@ -61,7 +62,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		if !keep {
 			return false, nil
 		}
-		columns.follow(was, r.Value, l.moves)
+		columns.follow(was, r.Value, &l)
 	}
 	columns.rewrite(r)
 	return true, nil
@@ -124,7 +125,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 		l.step, more = kind.New(c)
 	}
 	if len(more) == 0 {
-		l.moves = moverOf(kind.Name, trimmed(kind.Keys, c))
+		l.moves, l.copies = moverOf(kind.Name, trimmed(kind.Keys, c)), copiesOf(kind.Name, c)
 	}
 	return l, append(problems, more...)
 }

@@ -94,25 +94,25 @@ func (t *tracer) add(v data.Value, c trace) {
 	t.traces = append(t.traces, c)
 }
 
-// follow takes the traces through one step, which has made is of was. moves is nil unless the step reports.
-func (t *tracer) follow(was, is data.Value, moves mover) {
+// follow takes the traces through the step of l, which has made is of was.
+func (t *tracer) follow(was, is data.Value, l *link) {
 	if len(t.traces) == 0 {
 		return
 	}
 	unwrapped := unwrappedRow(was, is)
 	var copies []trace
-	if moves == nil && unwrapped == "" {
-		copies = t.copies(was, is)
+	if l.moves == nil && unwrapped == "" {
+		copies = append(t.foundCopies(was, is), t.reportedCopies(was, is, l.copies)...)
 	}
 	for i, c := range t.traces {
 		path := c.path
 		switch {
 		case path == nil:
 			continue
-		case moves != nil:
-			if path = moves(was, path); len(c.path) > 1 && len(path) == 1 {
-				c.row = afterRow // where readers look for the notes of a plain row
-			}
+		case l.moves != nil:
+			path = l.moves(was, path)
+		case slices.ContainsFunc(l.copies, func(r fieldCopy) bool { return slices.Equal(r.to.in(is), path) }):
+			path = nil // overwritten
 		case len(path) == 2 && isColumn(path) && path[0] == unwrapped:
 			path = path[1:]
 		}
@@ -120,6 +120,9 @@ func (t *tracer) follow(was, is data.Value, moves mover) {
 		tree, found := treeAt(is, path)
 		if lostType := c.kind != "" && !sameTree(old, tree); !found || lostType {
 			path = nil
+		}
+		if leftEnvelope := len(c.path) > 1 && len(path) == 1; leftEnvelope {
+			c.row = afterRow // where readers look for the notes of a plain row
 		}
 		if c.path = path; isColumn(path) {
 			c.name = path[len(path)-1]
@@ -141,8 +144,29 @@ func unwrappedRow(was, is data.Value) string {
 	return afterRow
 }
 
-// copies returns a trace for each column into which a step, such as Expr, has copied a value that has a type.
-func (t *tracer) copies(was, is data.Value) (copies []trace) {
+// reportedCopies returns the traces of the columns that a step has set to a described value.
+func (t *tracer) reportedCopies(was, is data.Value, reported []fieldCopy) (copies []trace) {
+	for _, r := range reported {
+		path := r.to.in(is)
+		old, _ := treeAt(was, r.from)
+		if tree, found := treeAt(is, path); !found || !isColumn(path) || !sameTree(old, tree) {
+			continue
+		}
+		for _, c := range t.traces {
+			if !slices.Equal(c.path, r.from) {
+				continue
+			}
+			if c.path, c.name, c.row = path, path[len(path)-1], afterRow; len(path) == 2 {
+				c.row = path[0]
+			}
+			copies = append(copies, c)
+		}
+	}
+	return copies
+}
+
+// foundCopies returns a trace for each column into which a step has put the very value that has a type.
+func (t *tracer) foundCopies(was, is data.Value) (copies []trace) {
 	for _, path := range changedColumns(was, is) {
 		tree, _ := treeAt(is, path)
 		for _, c := range t.traces {

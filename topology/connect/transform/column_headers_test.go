@@ -122,6 +122,7 @@ func TestExactHeader(t *testing.T) {
 		{update, "Unwrap || ReplaceField ; exclude=n ; renames=m:n", `{"before":{"m":N}}`},
 		{update, "ExtractField ; field=before", `{"after":{"m":N}}`},
 		{update, "Flatten ; delimiter=_", `{"before":{"m":N},"after":{"after_n":N,"before_m":N,"n":N}}`},
+		{deletion, "Unwrap ; delete.tombstone.handling.mode=rewrite", `{"after":{"m":N}}`},
 		{deletion, "Unwrap ; delete.tombstone.handling.mode=tombstone", `{"before":{"m":N},"after":{"n":N}}`},
 	} {
 		_, got := headerAfter(t, c.line, c.value, change.HeaderExact, `{"before":{"m":`+nan+`},"after":{"n":`+nan+`}}`)

@@ -1,7 +1,10 @@
 package transform
 
 import (
+	"maps"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -34,4 +37,25 @@ func moverOf(kind string, c connect.Config) mover {
 		}
 	}
 	return nil
+}
+
+// fieldCopy says that a step sets one field of a value to another.
+type fieldCopy struct {
+	from []string
+	to   *Field
+}
+
+var fieldReference = regexp.MustCompile(`^\s*value\??\.(\w+(?:\??\.\w+)*)\s*$`)
+
+// copiesOf returns the settings of Expr that only name a field, such as set.picture=value.photo.
+func copiesOf(kind string, c connect.Config) (copies []fieldCopy) {
+	if kind != "Expr" {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Below("set."))) {
+		if m := fieldReference.FindStringSubmatch(c["set."+name]); m != nil {
+			copies = append(copies, fieldCopy{strings.Split(strings.ReplaceAll(m[1], "?", ""), "."), NewField(name)})
+		}
+	}
+	return copies
 }

@@ -165,3 +165,16 @@ func TestCopiedBytesKeepTheirType(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a plain copy of a field is described like the field, also if its value is empty or null.
+func TestCopiedFieldsAreDescribed(t *testing.T) {
+	chain, _ := chainOf("set.pic=value.b ;; set.x=value.n ;; set.n=value.t")
+	r := connect.Record{Topic: "in", Value: parsed(t, `{"b":"","t":"","n":null}`), Headers: []record.Header{
+		{Key: "ms-types", Value: []byte(`{"b":"bytes"}`)}, {Key: "ms-exact", Value: []byte(`{"after":{"n":{"text":"NaN"}}}`)},
+	}}
+	_, err := chain.Apply(&r)
+	const want = `{"b":"bytes","pic":"bytes"}{"after":{"x":{"text":"NaN"}}}`
+	if got := string(r.Headers[0].Value) + string(r.Headers[1].Value); err != nil || got != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
