@@ -53,7 +53,7 @@ tasks:
       - go test -tags node ./cmd/millstream ./cmd/millstream/cli ./cluster/observe ./cluster/gateway/kafka -run ReferenceOf -rewrite
 
   release:
-    desc: "archives, Debian packages and container images, in dist/; task release -- -version 1.2.3 -platforms linux/amd64"
+    desc: "the files of a release, in dist/; task release -- -version 1.2.3 -platforms linux/amd64"
     cmds: ["go run -C cmd/release . {{.CLI_ARGS}}"]
 
   release:profile:
@@ -65,7 +65,7 @@ tasks:
 
   release:test:
     desc: make a release for this machine and install it, in a root of its own; wants root
-    cmds: [go test -tags integration -count=1 -v ./tests/release -args -release]
+    cmds: [.ci/run release/packages]
 
   bench:
     desc: the packages' own benchmarks; task bench -- ./actors runs one package's

@@ -46,6 +46,7 @@ func (r *release) containerImage(w io.Writer, p program) error {
 	if err != nil {
 		return err
 	}
+	p.notices = r.notices(p.os+"/"+p.arch, "image")
 	own := append(folders("usr/", "usr/bin/", "usr/share/", "usr/share/doc/", "usr/share/doc/millstream/"),
 		entry{name: "usr/bin/millstream", mode: 0o755, content: p.binary})
 	for _, entries := range [][]entry{base, append(own, p.licenses("usr/share/doc/millstream/")...)} {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -24,25 +23,29 @@ const (
 
 // release is the settings of one run. Paths are absolute.
 type release struct {
-	root, out, work string // the checkout, the output folder, and a temporary folder
-	version         string
-	platforms       []string // OS/ARCH
-	binary          string   // the binary to pack; empty builds one for each platform
-	trim, pgo       bool
-	image           string // its name without a tag
-	maintainer      string
-	at              time.Time // the commit's time, used for every file
+	root, out, work  string // the checkout, the output folder, and a temporary folder
+	tag, version     string
+	platforms        []string // OS/ARCH
+	binary           string   // the binary to pack; empty builds one for each platform
+	goVersion        string   // of the binaries
+	trim, pgo, wheel bool
+	image            string // its name without a tag
+	maintainer       string
+	at               time.Time // the commit's time, used for every file
+	dependencies     []*dependency
 }
 
 func main() {
 	var r release
-	flag.StringVar(&r.version, "version", "", "such as 1.2.3 or 1.2.3-rc.1; default: the tag of this commit, or the version of the tree")
+	flag.StringVar(&r.tag, "tag", "", "such as v1.2.3: this commit must have it, and state its version; default: the commit's tag")
+	flag.StringVar(&r.version, "version", "", "such as 1.2.3-rc.1, for a build without a tag; default: the version of the tree")
 	flag.StringVar(&r.out, "out", "dist", "`folder` for the files; a relative path starts at the top of the checkout")
 	platforms := flag.String("platforms", "", "some of "+allPlatforms+"; else all")
 	flag.StringVar(&r.binary, "binary", "", "pack this `file` and build nothing; a relative path starts at the top of the checkout")
 	flag.Bool("full", false, "deprecated, and without effect: every build has all connectors")
 	flag.BoolVar(&r.trim, "trimpath", true, "leave this machine's paths out; false uses what an ordinary build has compiled")
 	flag.BoolVar(&r.pgo, "pgo", true, "optimize with "+profile+", which compiles every package again")
+	flag.BoolVar(&r.wheel, "wheel", true, "build the Python wheel, which needs python3 with pip")
 	flag.StringVar(&r.image, "image", "millstream", "`name` of the image; its tag is the version")
 	flag.StringVar(&r.maintainer, "maintainer", "The Millstream authors <millstream@example.invalid>", "of the Debian package")
 	flag.Parse()
@@ -56,6 +59,9 @@ func (r *release) run(platforms string) (err error) {
 	if err := r.resolveFlags(platforms); err != nil {
 		return err
 	}
+	if err := r.findDependencies(); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(r.out, 0o755); err != nil {
 		return err
 	}
@@ -63,16 +69,16 @@ func (r *release) run(platforms string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(r.work)) }()
+	if err := r.packPortable(); err != nil { // first, because the builds take minutes
+		return err
+	}
 	for _, platform := range r.platforms {
 		if err := r.pack(platform); err != nil {
 			return fmt.Errorf("%s: %w", platform, err)
 		}
 	}
-	return r.write("checksums.txt", r.checksums)
+	return r.write(r.prefix()+"checksums.txt", r.checksums)
 }
-
-// versions matches the versions that are valid for Debian, image tags and file names alike.
-var versions = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z]+(\.[0-9A-Za-z]+)*)?$`)
 
 // resolveFlags fills in defaults, and rejects invalid flags before anything is built.
 func (r *release) resolveFlags(platforms string) (err error) {
@@ -86,6 +92,9 @@ func (r *release) resolveFlags(platforms string) (err error) {
 		return errors.New("run it in cmd/release: go run -C cmd/release . OPTIONS")
 	}
 	r.out, r.version = r.path(r.out), strings.TrimPrefix(r.version, "v")
+	if err := r.resolveTag(); err != nil {
+		return err
+	}
 	if r.binary != "" {
 		r.binary = r.path(r.binary)
 		err = r.inspectBinary(platforms)
@@ -121,37 +130,47 @@ func (r *release) path(p string) string {
 	return filepath.Join(r.root, p)
 }
 
+// packPortable writes the files that belong to no platform.
+func (r *release) packPortable() error {
+	if r.wheel {
+		if err := r.write(r.wheelName(), r.pythonWheel); err != nil {
+			return err
+		}
+	}
+	return errors.Join(r.write(r.chartName(), r.chart), r.write(r.prefix()+"dependencies.csv", r.dependencyList))
+}
+
 // pack writes the files of one platform.
 func (r *release) pack(platform string) error {
 	p, err := r.program(platform)
 	if err != nil {
 		return err
 	}
-	target := p.os + "_" + p.arch
+	target := r.prefix() + p.os + "_" + p.arch
 	if p.os == "windows" {
 		return r.write(target+".zip", func(w io.Writer) error { return r.zip(w, p) })
 	}
 	if err := r.write(target+".tar.gz", func(w io.Writer) error { return r.tarGz(w, p) }); err != nil || p.os != "linux" {
 		return err
 	}
-	if err := r.write(p.arch+".deb", func(w io.Writer) error { return r.debian(w, p) }); err != nil {
+	if err := r.write(r.prefix()+p.arch+".deb", func(w io.Writer) error { return r.debian(w, p) }); err != nil {
 		return err
 	}
 	return r.write(target+".image.tar", func(w io.Writer) error { return r.containerImage(w, p) })
 }
 
-// prefix returns the prefix of every file name.
+// prefix returns the prefix of the file names, except those that pip and helm prescribe.
 func (r *release) prefix() string { return "millstream_" + r.version + "_" }
 
 // write writes a file atomically, and prints its name.
-func (r *release) write(ending string, fill func(io.Writer) error) error {
-	path, part := filepath.Join(r.out, r.prefix()+ending), filepath.Join(r.out, "."+r.prefix()+ending)
+func (r *release) write(file string, fill func(io.Writer) error) error {
+	path, part := filepath.Join(r.out, file), filepath.Join(r.out, "."+file)
 	f, err := os.Create(part)
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(fill(f), f.Close()); err != nil {
-		return errors.Join(fmt.Errorf("write %s: %w", filepath.Base(path), err), os.Remove(part))
+		return errors.Join(fmt.Errorf("write %s: %w", file, err), os.Remove(part))
 	}
 	fmt.Println(path)
 	return os.Rename(part, path)
@@ -164,7 +183,8 @@ func (r *release) checksums(w io.Writer) error {
 		return err
 	}
 	for _, f := range all {
-		if ending, ok := strings.CutPrefix(f.Name(), r.prefix()); !ok || f.IsDir() || strings.HasPrefix(ending, "checksums") {
+		ours := strings.HasPrefix(f.Name(), r.prefix()) || f.Name() == r.chartName() || f.Name() == r.wheelName()
+		if !ours || f.IsDir() || strings.HasPrefix(f.Name(), r.prefix()+"checksums") {
 			continue
 		}
 		content, err := os.ReadFile(filepath.Join(r.out, f.Name()))

@@ -9,11 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 )
+
+const mainPackage = "./cmd/millstream"
 
 // stamp is the variable that the linker sets to the release, for `millstream version`.
 const stamp = "github.com/millstream-io/millstream/cmd/millstream/cli.stamped"
@@ -28,10 +29,13 @@ type program struct {
 }
 
 // output runs a program at the top of the checkout, and returns what it prints.
-func (r *release) output(words ...string) (string, error) {
+func (r *release) output(words ...string) (string, error) { return r.outputWith(nil, words...) }
+
+// outputWith is output with more environment variables.
+func (r *release) outputWith(env []string, words ...string) (string, error) {
 	var errs bytes.Buffer
 	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Dir, cmd.Stderr = r.root, &errs
+	cmd.Dir, cmd.Stderr, cmd.Env = r.root, &errs, append(os.Environ(), env...)
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %s", words[0], err, bytes.TrimSpace(errs.Bytes()))
@@ -39,21 +43,12 @@ func (r *release) output(words ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-var treeVersion = regexp.MustCompile(`(?m)^const release = "(.+)"$`)
-
 // inspectTree determines the platforms and the version for a build from source.
-func (r *release) inspectTree(platforms string) error {
+func (r *release) inspectTree(platforms string) (err error) {
 	if err := r.choose(cmp.Or(platforms, allPlatforms)); err != nil || r.version != "" {
 		return err
 	}
-	if tag, err := r.output("git", "describe", "--tags", "--exact-match", "--match", "v[0-9]*", "--dirty=+changed"); err == nil {
-		r.version = strings.TrimPrefix(tag, "v") // a modified tree is not what the tag names, and its suffix gets it rejected
-		return nil
-	}
-	source, err := os.ReadFile(r.path("cmd/millstream/cli/version.go"))
-	if m := treeVersion.FindSubmatch(source); m != nil {
-		r.version = string(m[1])
-	}
+	r.version, err = r.stated(codeVersion)
 	return err
 }
 
@@ -67,6 +62,7 @@ func (r *release) inspectBinary(platforms string) error {
 	if err != nil {
 		return fmt.Errorf("-binary: %w", err)
 	}
+	r.goVersion = info.GoVersion
 	built := map[string]string{}
 	for _, s := range info.Settings {
 		built[s.Key] = s.Value
@@ -110,7 +106,7 @@ func (r *release) program(platform string) (p program, err error) {
 	path := r.binary
 	if path == "" {
 		path = filepath.Join(r.work, "built")
-		if err := r.build(p, path); err != nil {
+		if err := r.build(platform, path); err != nil {
 			return p, err
 		}
 	}
@@ -120,62 +116,28 @@ func (r *release) program(platform string) (p program, err error) {
 	if p.license, err = os.ReadFile(r.path("LICENSE")); err != nil {
 		return p, err
 	}
-	p.notices, err = r.notices(path)
-	return p, err
+	p.notices = r.notices(platform)
+	return p, r.checkLinked(path, platform)
 }
 
-func (r *release) build(p program, to string) error {
-	words, pkg := []string{"build", "-o", to, "-ldflags", "-s -w -X " + stamp + "=" + r.version}, "./cmd/millstream"
+func buildEnvironment(platform string) []string {
+	system, arch, _ := strings.Cut(platform, "/")
+	return []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + arch}
+}
+
+func (r *release) build(platform, to string) error {
+	words := []string{"build", "-o", to, "-ldflags", "-s -w -X " + stamp + "=" + r.version}
 	if r.trim {
 		words = append(words, "-trimpath")
 	}
 	if r.pgo {
 		words = append(words, "-pgo="+profile)
 	}
-	cmd := exec.Command("go", append(words, pkg)...)
+	cmd := exec.Command("go", append(words, mainPackage)...)
 	cmd.Dir, cmd.Stderr = r.root, os.Stderr
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.os, "GOARCH="+p.arch)
+	cmd.Env = append(os.Environ(), buildEnvironment(platform)...)
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("build %s: %w", pkg, err)
+		return fmt.Errorf("build %s: %w", mainPackage, err)
 	}
 	return nil
-}
-
-var licenseFile = regexp.MustCompile(`(?i)^((un)?licen[sc]es?|copying|notice)([-.]|$)`)
-
-// notices returns the licences of Go, of each module in a binary and of the console's libraries, which must be distributed with it.
-func (r *release) notices(binary string) ([]byte, error) {
-	info, err := buildinfo.ReadFile(binary)
-	if err != nil {
-		return nil, err
-	}
-	list := []string{"go", "list", "-m", "-f", "{{.Path}} {{.Version}}\t{{.Dir}}"}
-	for _, m := range info.Deps {
-		list = append(list, m.Path)
-	}
-	modules, err1 := r.output(list...)
-	goRoot, err2 := r.output("go", "env", "GOROOT")
-	if err := errors.Join(err1, err2); err != nil {
-		return nil, err
-	}
-	var all []byte
-	console := "The console's libraries\t" + r.path("cluster/gateway/http/console/page/lib")
-	for line := range strings.SplitSeq("Go\t"+goRoot+"\n"+console+"\n"+modules, "\n") {
-		module, dir, _ := strings.Cut(line, "\t")
-		files, err := os.ReadDir(dir)
-		if err != nil {
-			return nil, fmt.Errorf("find the licence of %s (go mod download fetches it): %w", module, err)
-		}
-		for _, f := range files {
-			if f.IsDir() || !licenseFile.MatchString(f.Name()) || strings.HasSuffix(f.Name(), ".go") {
-				continue
-			}
-			text, err := os.ReadFile(filepath.Join(dir, f.Name()))
-			if err != nil {
-				return nil, err
-			}
-			all = fmt.Appendf(all, "======== %s: %s\n\n%s\n", module, f.Name(), text)
-		}
-	}
-	return all, nil
 }

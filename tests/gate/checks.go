@@ -43,6 +43,10 @@ func allChecks(z *sizes) []step {
 			return g.command(".", compilerMemory, append([]string{"go", "vet", allTags.flag()}, all...)...)
 		}},
 		{name: "gen", needs: []string{"modules/proto/gen"}, run: checkGenerated},
+		// A dependency's licence or a version would otherwise fail only when a tag is pushed.
+		{name: "release/licenses-and-versions", needs: []string{"modules/.", "modules/cmd/release"}, tests: []goTest{
+			{dir: "cmd/release", packages: "."},
+		}},
 		{name: "python/check", needs: pythonTools, run: checkPython},
 		pythonNamesCheck(),
 		{name: "test", uses: defaultTools, tests: []goTest{{packages: "./...", tags: noTags}}},

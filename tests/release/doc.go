@@ -1,10 +1,13 @@
-// Package release tests what cmd/release makes, as users install it: the archive, the Debian package with dpkg, and the image.
-// That takes some time and needs root, so it needs an option:
+// Package release tests what cmd/release makes, as users install it: the archive, the Debian package with dpkg, the image, the chart
+// with helm, the wheel with pip, and the tag of a repository with pip and go. That takes some time and needs root and the tools of
+// .ci/install, so it needs an option, which this gives:
 //
-//	go test -tags integration ./tests/release -args -release
+//	.ci/run release/packages
 //
-// Invariant: the machine is not changed. Installed programs run in their own mount, PID and network namespaces, and write only to
-// memory.
+// The step release/workflows checks the workflows of GitHub Actions, and runs their scripts.
+//
+// Invariant: the machine is not changed. The package and the image run in their own mount, PID and network namespaces, and write only
+// to memory. All else is installed into temporary folders, without a network.
 //
 // It contains only tests.
 package release

@@ -67,6 +67,9 @@ func TestImage(t *testing.T) {
 	if _, err := fmt.Sscanf(c.User, "%d:%d", &uid, &gid); err != nil || uid == 0 || len(c.Volumes) != 1 {
 		t.Fatalf("%+v: %v", c, err)
 	}
+	notices := sh(t, `cat "$1/usr/share/doc/millstream/THIRD_PARTY_LICENSES"`, root)
+	has(t, notices, "======== go.etcd.io/raft/v3 ")
+	has(t, notices, "======== Mozilla's root certificates")
 	mount(t, root, root, "", unix.MS_BIND, "")
 	for volume := range c.Volumes {
 		mount(t, root+volume, root+volume, "", unix.MS_BIND, "")

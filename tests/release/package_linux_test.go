@@ -76,6 +76,7 @@ func TestPackage(t *testing.T) {
 	}
 	sh(t, `millstream gen systemd | cmp - "$1" && [ -z "$(dpkg --verify millstream)" ]`, unitPath)
 	has(t, sh(t, "millstream version"), "millstream "+earlier)
+	has(t, sh(t, "cat /usr/share/doc/millstream/THIRD_PARTY_LICENSES"), "======== go.etcd.io/raft/v3 ")
 	has(t, sh(t, "stat -c '%U %G %a' /etc/millstream /var/lib/millstream"), "root millstream 750\nmillstream millstream 700\n")
 	member := startAsTheUnitSays(t)
 	has(t, sh(t, `stat -c %U "/proc/$1"`, fmt.Sprint(member.Pid())), "millstream")
