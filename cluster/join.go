@@ -3,11 +3,14 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"net"
 	"time"
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/link"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/internal/linksecret"
 	"github.com/millstream-io/millstream/cluster/internal/membership"
 	"github.com/millstream-io/millstream/cluster/internal/peers"
 	"github.com/millstream-io/millstream/cluster/observe/loglevel"
@@ -52,6 +55,31 @@ func (m *Member) settle(ctx context.Context) error {
 	m.standing, m.id = standing, identityOf(standing.Identity)
 	m.status.Reached("opening the log")
 	return nil
+}
+
+// WouldFound reports whether a node with this configuration would found a cluster, and starts none. A new node with Join waits for the
+// other nodes as in Start, and tells progress why. Errors: ctx has ended; the link, its secret or the data directory cannot be used.
+//
+// Unstable: it is for `millstream backup restore --if-new`.
+func WouldFound(ctx context.Context, c Config, progress func(string)) (bool, error) {
+	o := membership.Options{Join: c.Join, Secret: []byte(c.ClusterSecret), Versions: peers.Versions(), Progress: progress}
+	if len(c.Join) > 0 {
+		l, err := c.linkDoor().Open()
+		if err != nil {
+			return false, err
+		}
+		defer listener.Close(l)
+		o.Listener, o.Address = l, cmp.Or(c.AdvertisedLink, l.Addr().String())
+	}
+	if c.ClusterSecretFile != "" {
+		file, err := linksecret.Open(c.ClusterSecretFile, 0, slog.New(slog.DiscardHandler))
+		if err != nil {
+			return false, err
+		}
+		defer file.Close()
+		o.Secrets = file.Secrets()
+	}
+	return membership.WouldFound(ctx, c.DataDir, o)
 }
 
 // openLink connects the node with the others. The router of NATS subjects precedes the link, so that it learns of every node.

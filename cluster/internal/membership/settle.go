@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/cluster/internal/membership/founding"
 	"github.com/millstream-io/millstream/proto/backoff"
+	"github.com/millstream-io/millstream/proto/fault"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -74,7 +75,9 @@ func Settle(ctx context.Context, o Options) (Standing, error) {
 		if len(join) == 0 {
 			err = o.Directory.Found()
 		} else {
-			met, err = settle(ctx, o, c)
+			n := &joiner{o: o, c: c}
+			err = n.run(ctx)
+			met = n.met
 		}
 	}
 	if err != nil {
@@ -82,6 +85,28 @@ func Settle(ctx context.Context, o Options) (Standing, error) {
 	}
 	c.settled.Store(true)
 	return Standing{o.Directory.Identity(), o.Directory.Neighbours(), c, met}, nil
+}
+
+// WouldFound waits as Settle does, and reports whether the node of a data directory would then found a cluster. It writes nothing,
+// and opens the Directory of the Options itself. A restore that takes the place of the founding thus has the invariant of package
+// founding: it never makes a second cluster. An interrupted restore has passed this check, and gets true again.
+func WouldFound(ctx context.Context, path string, o Options) (bool, error) {
+	if checkNotRestoring(path) != nil {
+		return true, nil
+	}
+	if _, err := CheckRestorable(path); fault.CodeOf(err) == fault.InvalidRequest {
+		return false, nil // it is the directory of a node
+	}
+	join, err := listOf(o.Join)
+	if err != nil {
+		return false, err
+	}
+	if o.Directory, err = Open(path); err != nil || len(join) == 0 {
+		return err == nil, err
+	}
+	n := &joiner{o: o, c: &contact{d: o.Directory, join: join, versions: o.Versions}, dryRun: true}
+	err = n.run(ctx)
+	return err == nil && n.decided == founding.Found, err
 }
 
 // listOf normalizes a join list, so that nodes can compare their lists.
@@ -106,12 +131,17 @@ type joiner struct {
 	server *link.Bootstrap
 	met    int // see Standing
 
+	dryRun  bool // stop at the decision to found or to join
+	decided founding.Action
+
 	reason, before, logged string
 }
 
-func settle(ctx context.Context, o Options, c *contact) (met int, err error) {
+// run serves the join protocol while it settles.
+func (n *joiner) run(ctx context.Context) (err error) {
+	o := &n.o
 	if o.Listener == nil || o.Address == "" {
-		return 0, errors.New("join a cluster: the node has no link that others could reach")
+		return errors.New("join a cluster: the node has no link that others could reach")
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -122,19 +152,19 @@ func settle(ctx context.Context, o Options, c *contact) (met int, err error) {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
 	}
-	if err := o.Directory.keep(); err != nil { // a directory that forgets its id would be admitted twice
-		return 0, err
+	if !n.dryRun {
+		if err := o.Directory.keep(); err != nil { // a directory that forgets its id would be admitted twice
+			return err
+		}
 	}
-	server, err := link.OpenBootstrap(link.BootstrapOptions{
-		Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Contact: c, Logger: o.Logger,
+	n.server, err = link.OpenBootstrap(link.BootstrapOptions{
+		Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Contact: n.c, Logger: o.Logger,
 	})
 	if err != nil {
-		return 0, err
+		return err
 	}
-	n := &joiner{o: o, c: c, server: server}
-	n.reportWait("asking " + strings.Join(c.join, ",") + " for a cluster")
-	err = errors.Join(n.settle(ctx), server.Close())
-	return n.met, err
+	n.reportWait("asking " + strings.Join(n.c.join, ",") + " for a cluster")
+	return errors.Join(n.settle(ctx), n.server.Close())
 }
 
 // settle loops until the directory belongs to a cluster.
@@ -146,6 +176,9 @@ func (n *joiner) settle(ctx context.Context) error {
 		n.c.sees.Store(&sees)
 		n.met = max(n.met, countMet(n.o.Directory.ID(), sees))
 		if ctx.Err() == nil {
+			if n.decided = d.Do; n.dryRun && d.Do != founding.Wait {
+				return nil
+			}
 			switch d.Do {
 			case founding.Found:
 				if err := n.o.Directory.Found(); err != nil {

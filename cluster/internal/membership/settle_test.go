@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -283,3 +284,45 @@ func TestSettleRefuses(t *testing.T) {
 
 // odd is a listener without deadlines.
 type odd struct{ net.Listener }
+
+// Goal: of three new nodes the first alone would found, and only once the others have responded. Those learn of its cluster, and
+// nothing is written. Method: all ask; the first then founds, and asks again with its data and with a new directory.
+func TestWouldFound(t *testing.T) {
+	all, _ := three(t)
+	ask := func(m *member, path string) <-chan bool {
+		answer := make(chan bool, 1)
+		go func() {
+			founds, err := membership.WouldFound(t.Context(), path, m.o)
+			if err != nil {
+				t.Error(err)
+			}
+			answer <- founds
+		}()
+		return answer
+	}
+	first, second := ask(all[0], all[0].path), ask(all[1], all[1].path)
+	all[0].hears("waiting for " + all[2].o.Address + ", which does not answer")
+	third := ask(all[2], all[2].path)
+	if !<-first {
+		t.Fatal("the first node would not found")
+	}
+	if written, err := os.ReadDir(all[0].path); err != nil || len(written) > 0 {
+		t.Errorf("the directory has %v: %v", written, err)
+	}
+	check(t, membership.BeginRestore(all[0].path, ""))
+	if !<-ask(all[0], all[0].path) {
+		t.Error("an interrupted restore would not resume")
+	}
+	check(t, membership.EndRestore(all[0].path, membership.Identity{Cluster: "restored", Member: 1, Metadata: 1}, nil))
+	if <-ask(all[0], all[0].path) {
+		t.Error("a node with data would found")
+	}
+	all[0].start(t.Context())
+	all[0].settled()
+	if <-second || <-third {
+		t.Error("another node would found too")
+	}
+	if <-ask(all[1], t.TempDir()) {
+		t.Error("a node that has lost its data would found")
+	}
+}

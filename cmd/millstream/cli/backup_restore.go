@@ -9,6 +9,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/gateway/http/backups"
 )
@@ -23,6 +24,8 @@ func (s *shell) backupRestoreCommand() *urfave.Command {
 		Flags: slices.Concat([]urfave.Flag{
 			backupIDFlag(),
 			&urfave.StringFlag{Name: "data", Usage: "empty data directory `DIR` of the new node"},
+			&urfave.BoolFlag{Name: "if-new",
+				Usage: "with --data, restore only if the node, by its variables, would found a cluster; for an init container on every node"},
 			&urfave.StringFlag{Name: "nodes", Usage: "link `ADDRESSES` of all nodes of the new cluster, with commas"},
 			&urfave.IntFlag{Name: "node", Usage: "this is the `N`th of those nodes, from 1", DefaultText: "the only one"},
 			&urfave.StringFlag{Name: "cluster-id", Usage: "the `ID` that the restore of node 1 has printed"},
@@ -45,7 +48,8 @@ func (s *shell) backupRestore(c *urfave.Context) error {
 	}
 	source := backup.Source{ID: c.String("id"), Local: c.Bool("local"), NoExpiry: c.Bool("no-expiry"), Rate: rate}
 	source.AllowPartial = c.Bool("allow-partial")
-	switch ofCluster := slices.ContainsFunc([]string{"data", "nodes", "node", "cluster-id", "object-store-url", "exclude"}, c.IsSet); {
+	ofCluster := slices.ContainsFunc([]string{"data", "if-new", "nodes", "node", "cluster-id", "object-store-url", "exclude"}, c.IsSet)
+	switch {
 	case c.IsSet("data") && !c.IsSet("topic") && !c.IsSet("as") && !c.IsSet("groups"):
 		return s.restoreNode(c, source)
 	case c.IsSet("topic") && !ofCluster:
@@ -69,7 +73,38 @@ func (s *shell) restoreTopic(c *urfave.Context, o backup.TopicOptions) error {
 	return exitOfRestore(*last.Restored)
 }
 
+// wouldFound is --if-new. It reads the node's settings as server does, so that it asks the same nodes with the same secret.
+func (s *shell) wouldFound(c *urfave.Context) (bool, error) {
+	if slices.ContainsFunc([]string{"nodes", "node", "cluster-id"}, c.IsSet) {
+		return false, usage("--if-new takes none of --nodes, --node and --cluster-id").
+			because("the founding node restores everything, and the others join it").hint("set MILLSTREAM_JOIN as for the node")
+	}
+	all, err := s.loadSettings(c)
+	if err != nil {
+		return false, err
+	}
+	config, err := typed(all)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
+	defer cancel()
+	founds, err := cluster.WouldFound(ctx, config.member, func(why string) { s.notef("%s", printable(why)) })
+	if err != nil {
+		return false, backupFailed(c, "the node is not restored", err)
+	}
+	if !founds {
+		fmt.Fprintln(s.Stdout, "nothing is restored here: the cluster of this node exists")
+	}
+	return founds, nil
+}
+
 func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
+	if c.Bool("if-new") {
+		if founds, err := s.wouldFound(c); !founds {
+			return err
+		}
+	}
 	store, err := s.backupStore(c)
 	if err != nil {
 		return err
@@ -94,6 +129,9 @@ func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
 		return backupFailed(c, "the node is not restored", err)
 	}
 	s.sayRestored(fmt.Sprintf("node %d of cluster %s", max(o.Node, 1), r.ClusterID), r)
+	if c.Bool("if-new") { // the node has its settings, and starts next
+		return exitOfRestore(r)
+	}
 	start := "millstream server --data " + o.DataDir
 	if len(o.Nodes) > 0 {
 		start += " --link-listen " + o.Nodes[max(o.Node, 1)-1]

@@ -92,3 +92,27 @@ func TestTopicExcludedFromBackup(t *testing.T) {
 	}
 	commandLine(t, "", nil, "backup", "restore", dir, "--data", t.TempDir()).says(t, "an earlier backup with --id")
 }
+
+// Goal: --if-new restores into a new directory, and leaves that of a node alone, so that it can precede every start. Method: a node
+// without others; the tests of package membership have those with.
+func TestRestoreIfNew(t *testing.T) {
+	location, data := t.TempDir(), t.TempDir()
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Backup: backup.Config{URL: location}})
+	// This is the variable of a node that listens on all addresses, as in a pod.
+	everywhere := "MILLSTREAM_HTTP_LISTEN=" + strings.Replace(m.HTTPAddr(), "127.0.0.1", "0.0.0.0", 1)
+	s := &shell{Process: Process{Environ: []string{everywhere}}}
+	if at, err := s.address("", httpDoor); at != m.HTTPAddr() {
+		t.Errorf("commands connect to %s: %v", at, err)
+	}
+	commandLine(t, "", s.Environ, "backup", "create").must(t, exitOK)
+	restore := func(options ...string) outcome {
+		return commandLine(t, "", nil, append([]string{"backup", "restore", location, "--if-new"}, options...)...)
+	}
+	for _, want := range []string{"restored node 1", "nothing is restored"} {
+		if printed := restore("--data", data).must(t, exitOK).stdout; !strings.Contains(printed, want) {
+			t.Errorf("want %q: %s", want, printed)
+		}
+	}
+	restore("--data", data, "--nodes", "a:7080").must(t, exitUsage).says(t, "the others join it")
+	restore("--topic", "orders").must(t, exitUsage).says(t, "--data")
+}

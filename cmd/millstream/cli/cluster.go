@@ -17,8 +17,8 @@ func (s *shell) clusterCommand() *urfave.Command {
 		Name: "cluster", Usage: "list and check nodes; drain, replace and remove them; control the balancer, the defaults and upgrades",
 		Subcommands: []*urfave.Command{
 			s.clusterListCommand(), s.clusterHealthCommand(), s.clusterOKToStopCommand(), s.clusterDrainCommand(), s.clusterUndrainCommand(),
-			s.clusterRemoveCommand(), s.clusterReplaceCommand(), s.clusterBalanceCommand(), s.clusterTransferCommand(),
-			s.clusterConfigCommand(), s.clusterUpgradeCommand(), s.clusterLossesCommand(),
+			s.clusterRemoveCommand(), s.clusterOKToShrinkCommand(), s.clusterReplaceCommand(), s.clusterBalanceCommand(),
+			s.clusterTransferCommand(), s.clusterConfigCommand(), s.clusterUpgradeCommand(), s.clusterLossesCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}

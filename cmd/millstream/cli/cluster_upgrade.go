@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -30,6 +31,7 @@ func (s *shell) clusterUpgradeCommand() *urfave.Command {
 					"ask a node that is upgraded already, or use --data before a node's first start with the new build.",
 				Flags: flags(
 					&urfave.StringFlag{Name: "data", Usage: "leave the request in a node's data directory `DIR`, for its next start"},
+					&urfave.BoolFlag{Name: "if-older", Usage: "with --data, succeed also in a new or upgraded directory; for an init container"},
 					&urfave.BoolFlag{Name: "next", Usage: "the upgrade has not begun: keep the way back to the build that all nodes run"},
 				),
 				Action: s.upgradeHold,
@@ -209,6 +211,9 @@ func (s *shell) upgradeHold(c *urfave.Context) error {
 	if c.IsSet("data") {
 		return s.requestHold(c)
 	}
+	if c.Bool("if-older") {
+		return usage("--if-older needs --data").hint("leave it out to ask a running node")
+	}
 	var now upgradeRow
 	err := s.alterUpgrade(c, (*client.Client).HoldUpgrade, "the request to hold has failed", func(_, after upgradeRow) { now = after })
 	if err != nil {
@@ -254,7 +259,11 @@ func (s *shell) requestHold(c *urfave.Context) error {
 	case c.Bool("next"):
 		return usage("--data and --next exclude each other").hint("ask the running node: millstream cluster upgrade hold --next")
 	}
-	if err := cluster.RequestUpgradeHold(dir); err != nil {
+	switch err := cluster.RequestUpgradeHold(dir); {
+	case c.Bool("if-older") && (fault.CodeOf(err) == fault.ResourceNotFound || fault.CodeOf(err) == fault.InvalidRequest):
+		s.notef("no hold is requested: this start follows no earlier build. See millstream cluster upgrade status")
+		return nil
+	case err != nil:
 		return refused("the request to hold has failed", err)
 	}
 	fmt.Fprintln(s.Stdout, "the upgrade will be held open from this node's next start with the new build")

@@ -23,7 +23,9 @@ func TestUpgradeCommands(t *testing.T) {
 	golden(t, "cluster_upgrade.txt", strings.ReplaceAll(said.String(), meta.FormatName(meta.Newest), "FORMAT"))
 	cmd("cluster upgrade hold").must(t, 1).says(t, "not held")
 	cmd("cluster upgrade hold --data "+t.TempDir()).must(t, 3).says(t, "not the data directory of a node")
+	cmd("cluster upgrade hold --if-older --data "+t.TempDir()).must(t, 0).says(t, "no hold is requested")
 	refusals(t, []refusal{
+		{"cluster upgrade hold --if-older", 2, []string{"needs --data"}},
 		{"cluster upgrade hold --data=", 2, []string{"--data is empty"}},
 		{"cluster upgrade hold --data d --addr 127.0.0.1:1", 2, []string{"exclude each other"}},
 		{"cluster upgrade hold --data d --next", 2, []string{"ask the running node"}},

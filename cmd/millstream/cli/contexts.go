@@ -168,6 +168,10 @@ func (s *shell) address(option string, d door) (string, error) {
 		return option, d.check(option)
 	}
 	if v := s.env(d.variable); v != "" && s.context == "" {
+		// The variable of the HTTP listener is also the node's setting. No certificate has its address for all interfaces.
+		if host, port, err := net.SplitHostPort(v); err == nil && net.ParseIP(host).IsUnspecified() {
+			return net.JoinHostPort("127.0.0.1", port), nil
+		}
 		return v, nil
 	}
 	c, err := s.readContexts()
