@@ -59,7 +59,7 @@ func allSuites(z *sizes) []step {
 	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), oddStoreSuites(z),
 		protocolSuites(z), groupSuites(), actorCallSuites(z), answerSuites(z),
 		connectorSuites(z), programSuites(z), browserSuites(), pythonSuites(z), releasedClientSuites(z), overloadSuites(), handoverSuites(),
-		matrixSuites(z), mirrorSuites(z), postgresToolSuites(), icebergSuites())
+		matrixSuites(z), mirrorSuites(z), postgresToolSuites(), icebergSuites(), chartSuites())
 }
 
 // inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
