@@ -9,8 +9,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
-	"github.com/millstream-io/millstream/topology/connect/change"
-	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 	"github.com/millstream-io/millstream/topology/sql/debezium"
 )
 
@@ -25,9 +25,9 @@ const (
 type description struct {
 	generation  uint64
 	at, retryAt time.Time
-	tables      []statements.CapturedTable // after a failure, those of the last success
-	rows        map[string][]*data.Schema  // of those tables, by topic
-	err         error                      // of the last attempt
+	tables      []statements.CapturedTable  // after a failure, those of the last success
+	rows        map[string][]connect.Record // samples of the tables by topic, for transform.RowSchema
+	err         error                       // of the last attempt
 }
 
 // CapturedTables implements statements.Ports.Captured. It is not a method, because Worker's methods are public API.
@@ -74,9 +74,14 @@ func (w *Worker) describe(ctx context.Context, oldest time.Time, wanted func(*de
 func (w *Worker) describeTables(request context.Context, d *defined, last description) description {
 	ctx, cancel := w.request(request, describeTime)
 	defer cancel()
-	next := description{generation: d.Generation, at: w.ports.Now(), rows: map[string][]*data.Schema{}}
+	next := description{generation: d.Generation, at: w.ports.Now(), rows: map[string][]connect.Record{}}
 	err := w.withAttempt(d, func(l runner.Attempt) error {
-		samples, err := runner.Describe(ctx, l)
+		samples, rows, err := runner.Describe(ctx, l)
+		for _, r := range rows {
+			if transform.RowSchema(r) != nil && l.Allow(runner.WriteTopic, r.Topic) == nil {
+				next.rows[r.Topic] = append(next.rows[r.Topic], r)
+			}
+		}
 		plugin, _ := w.plugin(d.Plugin)
 		for _, s := range samples {
 			t := statements.CapturedTable{Schema: s.Schema, Name: s.Table, Topic: s.Record.Topic, MySQL: plugin.Name == "mysql-cdc"}
@@ -86,9 +91,6 @@ func (w *Worker) describeTables(request context.Context, d *defined, last descri
 			}
 			if l.Allow(runner.WriteTopic, t.Topic) == nil { // a connector cannot declare another user's topic
 				next.tables = append(next.tables, t)
-				if row, _ := change.Row(s.Record.Value); row.Schema != nil && row.Schema.Type == data.TypeStruct {
-					next.rows[t.Topic] = append(next.rows[t.Topic], row.Schema)
-				}
 			}
 		}
 		return err

@@ -15,10 +15,11 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
-// capturedRow is iceberg.Services.CapturedRow for a sink of that owner.
-func (w *Worker) capturedRow(ctx context.Context, owner definition.Owner, topic string, after time.Time) (*data.Schema, error) {
+// capturedRow is iceberg.Services.CapturedRow for a sink: the columns are named as after its transforms.
+func (w *Worker) capturedRow(ctx context.Context, sink *setup, topic string, after time.Time) (*data.Schema, error) {
 	if err := w.ports.CatchUp(ctx); err != nil { // this node may have a new connector's records before its definition
 		return nil, fmt.Errorf("look for the connectors that write topic %s: %w", topic, err)
 	}
@@ -29,6 +30,7 @@ func (w *Worker) capturedRow(ctx context.Context, owner definition.Owner, topic 
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	chain, _ := transform.NewChain(sink.config, w.transforms) // the task uses its own, which had no problems
 	var rows []*data.Schema
 	for _, d := range w.catalog().sorted() {
 		found, ok := all[d.name]
@@ -36,9 +38,14 @@ func (w *Worker) capturedRow(ctx context.Context, owner definition.Owner, topic 
 			continue
 		}
 		if found.err != nil && w.hasWritten(ctx, d, found, topic) {
-			return nil, w.undescribed(owner, d, topic, found.err)
+			return nil, w.undescribed(sink.owner, d, topic, found.err)
 		}
-		rows = append(rows, found.rows[topic]...)
+		for _, sample := range found.rows[topic] {
+			_ = chain.ApplyToSample(&sample, true) // a step that rejects nulls may still take the records
+			if row := transform.RowSchema(sample); row != nil {
+				rows = append(rows, row)
+			}
+		}
 	}
 	return unionOf(topic, rows)
 }

@@ -41,7 +41,7 @@ func (w *Worker) servicesFor(s *setup) any {
 		Catalog:   func() (iceberg.Catalog, error) { return w.ports.Lake.Catalog(s.name, s.owner) },
 		Encrypted: w.ports.Lake.Encrypted(), LargeResponses: w.catalogTurns,
 		CapturedRow: func(ctx context.Context, topic string, after time.Time) (*data.Schema, error) {
-			return w.capturedRow(ctx, s.owner, topic, after)
+			return w.capturedRow(ctx, s, topic, after)
 		},
 	}
 }

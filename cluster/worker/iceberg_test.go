@@ -184,6 +184,21 @@ func TestCapturedRow(t *testing.T) {
 	})
 }
 
+// Goal: a sink gets the types of a captured table under the names that its transforms give the columns.
+func TestCapturedRowFollowsTransforms(t *testing.T) {
+	var l lender
+	withMember(t, l.config(), func(w world) {
+		l.wider.Store(true)
+		w.create("shop", "class=tables topic.prefix=shop")
+		w.produce("in")
+		w.create("lake", "class=iceberg-sink topics=in transforms=t transforms.t.type=ReplaceField transforms.t.renames=id:note,note:id")
+		w.becomes(func() any { return l.services.Load() != nil }, "true")
+		row, err := l.services.Load().CapturedRow(w.ctx, "shop.public.t", time.Now())
+		w.ok(err)
+		w.equal(fmt.Sprint(row.Fields[0].Name, " ", row.Fields[0].Schema.Type), "note int64")
+	})
+}
+
 // Goal: with schema=sql a topic waits for its declaration, and is then read with its types. Method: a record before CREATE STREAM.
 func TestIcebergSinkReadsDeclarations(t *testing.T) {
 	var l lender

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 // Attempt holds everything that one attempt of a task needs. The calls for a whole connector take an Attempt too, and say which
@@ -29,6 +30,7 @@ type Attempt struct {
 	Task connect.Task
 
 	Transform  connect.Step      // nil: none
+	Chain      *transform.Chain  // of Transform, for Describe; may be nil
 	Key, Value connect.Converter // this attempt's own
 
 	// Rows returns the reader that replaces the converters for a topic, or nil if the converters apply. Rows may be nil.

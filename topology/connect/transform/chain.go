@@ -18,10 +18,13 @@ type Chain struct{ links []link }
 type link struct {
 	alias  string
 	step   connect.Step
-	moves  mover // nil unless the step moves the fields of values
-	when   test  // nil: always
+	when   test // nil: always
 	negate bool
-	copies []fieldCopy
+
+	// What the step does to the fields of values.
+	moves          mover // nil unless it moves them
+	assignments    []assignment
+	isExpr, routes bool // routes: an expression chooses the topic
 }
 
 // NewChain reads the settings transforms, transforms.*, predicates and predicates.*. kinds lists the types that
@@ -125,7 +128,9 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 		l.step, more = kind.New(c)
 	}
 	if len(more) == 0 {
-		l.moves, l.copies = moverOf(kind.Name, trimmed(kind.Keys, c)), copiesOf(kind.Name, c)
+		c = trimmed(kind.Keys, c)
+		l.moves, l.assignments = moverOf(kind.Name, c), assignmentsOf(kind.Name, c)
+		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 	}
 	return l, append(problems, more...)
 }
@@ -141,7 +146,7 @@ func find(kinds []connect.Transform, name string) (connect.Transform, bool) {
 }
 
 func unknownKind(kinds []connect.Transform, name string) []connect.Problem {
-	if strings.TrimSpace(name) == "Expr" {
+	if strings.TrimSpace(name) == exprName {
 		return connect.Problemf("type", "Expr is not linked into this program: add expression.Expr() to worker.Config.Transforms")
 	}
 	if advice := instead[strings.TrimSpace(name)]; advice != "" {

@@ -8,8 +8,8 @@ package transform
 //	ReplaceField renames=b:t,t:b     {"t":"AP8Q","b":"text"}                           {"t":"bytes"}   t
 //
 // A transform that moves fields reports where to (see mover), since equal values cannot be told apart. After any other step a value is
-// looked for where it was. A type is lost when its value changes, because a reader would decode the new text as base64. A note stays: a
-// value that the database did not send is still missing after it is masked.
+// looked for where it was. A type is lost when its value changes, because a reader would decode the new text as base64. A note is
+// lost when its field is masked or overwritten, except that a value which the database did not send is still missing after it is masked.
 
 import (
 	"bytes"
@@ -102,7 +102,7 @@ func (t *tracer) follow(was, is data.Value, l *link) {
 	unwrapped := unwrappedRow(was, is)
 	var copies []trace
 	if l.moves == nil && unwrapped == "" {
-		copies = append(t.foundCopies(was, is), t.reportedCopies(was, is, l.copies)...)
+		copies = append(t.foundCopies(was, is), t.reportedCopies(was, is, l.assignments)...)
 	}
 	for i, c := range t.traces {
 		path := c.path
@@ -111,8 +111,8 @@ func (t *tracer) follow(was, is data.Value, l *link) {
 			continue
 		case l.moves != nil:
 			path = l.moves(was, path)
-		case slices.ContainsFunc(l.copies, func(r fieldCopy) bool { return slices.Equal(r.to.in(is), path) }):
-			path = nil // overwritten
+		case slices.ContainsFunc(l.assignments, func(a assignment) bool { return c.isOverwrittenBy(a, is) }):
+			path = nil
 		case len(path) == 2 && isColumn(path) && path[0] == unwrapped:
 			path = path[1:]
 		}
@@ -132,6 +132,11 @@ func (t *tracer) follow(was, is data.Value, l *link) {
 	t.traces = append(t.traces, copies...)
 }
 
+func (c trace) isOverwrittenBy(a assignment, v data.Value) bool {
+	staysMissing := c.note.Text == change.Unavailable && a.from == nil
+	return !a.reads && !staysMissing && slices.Equal(a.to.in(v), c.path)
+}
+
 // unwrappedRow returns the row that a step has put in the place of its envelope, or "".
 func unwrappedRow(was, is data.Value) string {
 	c, wasEnvelope := change.Of(was)
@@ -145,15 +150,15 @@ func unwrappedRow(was, is data.Value) string {
 }
 
 // reportedCopies returns the traces of the columns that a step has set to a described value.
-func (t *tracer) reportedCopies(was, is data.Value, reported []fieldCopy) (copies []trace) {
-	for _, r := range reported {
-		path := r.to.in(is)
-		old, _ := treeAt(was, r.from)
-		if tree, found := treeAt(is, path); !found || !isColumn(path) || !sameTree(old, tree) {
+func (t *tracer) reportedCopies(was, is data.Value, assignments []assignment) (copies []trace) {
+	for _, a := range assignments {
+		path := a.to.in(is)
+		old, _ := treeAt(was, a.from)
+		if tree, found := treeAt(is, path); a.from == nil || !found || !isColumn(path) || !sameTree(old, tree) {
 			continue
 		}
 		for _, c := range t.traces {
-			if !slices.Equal(c.path, r.from) {
+			if !slices.Equal(c.path, a.from) {
 				continue
 			}
 			if c.path, c.name, c.row = path, path[len(path)-1], afterRow; len(path) == 2 {

@@ -116,7 +116,8 @@ func TestExactHeader(t *testing.T) {
 		nan      = `{"text":"NaN"}`
 	)
 	for _, c := range []struct{ value, line, want string }{
-		{update, "MaskField ; fields=after.n", `{"before":{"m":N},"after":{"n":N}}`},
+		{update, "MaskField ; fields=after.m", `{"before":{"m":N},"after":{"n":N}}`},
+		{update, "MaskField ; fields=after.n", `{"before":{"m":N}}`},
 		{update, "ReplaceField ; renames=after.n:m,after.m:n", `{"before":{"m":N},"after":{"m":N}}`},
 		{update, "Unwrap || ReplaceField ; renames=n:x", `{"after":{"n":N,"x":N}}`},
 		{update, "Unwrap || ReplaceField ; exclude=n ; renames=m:n", `{"before":{"m":N}}`},

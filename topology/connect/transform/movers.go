@@ -10,6 +10,9 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
+// exprName is the transform of package expression, which imports this one.
+const exprName = "Expr"
+
 // mover returns the path that the field at path in v has after a step, or nil if the step drops it.
 type mover func(v data.Value, path []string) []string
 
@@ -39,23 +42,35 @@ func moverOf(kind string, c connect.Config) mover {
 	return nil
 }
 
-// fieldCopy says that a step sets one field of a value to another.
-type fieldCopy struct {
-	from []string
-	to   *Field
+// assignment says that a step replaces a field of a value.
+type assignment struct {
+	to     *Field
+	from   []string // the field that it copies, or nil
+	isCast bool
+	reads  bool // the new value may depend on the old one
 }
 
 var fieldReference = regexp.MustCompile(`^\s*value\??\.(\w+(?:\??\.\w+)*)\s*$`)
 
-// copiesOf returns the settings of Expr that only name a field, such as set.picture=value.photo.
-func copiesOf(kind string, c connect.Config) (copies []fieldCopy) {
-	if kind != "Expr" {
-		return nil
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Below("set."))) {
-		if m := fieldReference.FindStringSubmatch(c["set."+name]); m != nil {
-			copies = append(copies, fieldCopy{strings.Split(strings.ReplaceAll(m[1], "?", ""), "."), NewField(name)})
+// assignmentsOf returns the fields that MaskField or Expr replaces. An expression that only names a field, such as value.photo, copies it.
+func assignmentsOf(kind string, c connect.Config) (all []assignment) {
+	switch kind {
+	case maskField.name + "$Value":
+		fields, _ := listedFields(c, "fields")
+		for _, f := range fields {
+			all = append(all, assignment{to: f})
+		}
+	case exprName:
+		for _, name := range slices.Sorted(maps.Keys(c.Below("set."))) {
+			a, source := assignment{to: NewField(name), isCast: c["cast."+name] != ""}, c["set."+name]
+			if m := fieldReference.FindStringSubmatch(source); m != nil {
+				a.from = strings.Split(strings.ReplaceAll(m[1], "?", ""), ".")
+			} else {
+				column := a.to.path[len(a.to.path)-1]
+				a.reads, _ = regexp.MatchString(`(^|\W)`+regexp.QuoteMeta(column)+`(\W|$)`, source) // a name that is not UTF-8 matches nothing
+			}
+			all = append(all, a)
 		}
 	}
-	return copies
+	return all
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -147,6 +148,9 @@ func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
 	if v.Tree, err = data.FromGo(result); err != nil {
 		return v, err
 	}
+	if hasInvalidText(v.Tree) { // JSON would replace those bytes
+		return v, errors.New("the result is not UTF-8, since expressions see bytes as text: use toBase64(…), or rename with ReplaceField")
+	}
 	if c.cast != 0 {
 		v.Tree, err = transform.CastTo(v, c.cast)
 		v.Schema = scalarSchemas[c.cast]
@@ -173,4 +177,16 @@ func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
 			strings.TrimPrefix(c.key, "set."))
 	}
 	return v, nil
+}
+
+func hasInvalidText(tree any) bool {
+	switch tree := tree.(type) {
+	case string:
+		return !utf8.ValidString(tree)
+	case []any:
+		return slices.ContainsFunc(tree, hasInvalidText)
+	case data.Object:
+		return slices.ContainsFunc(tree, func(m data.Member) bool { return hasInvalidText(m.Value) })
+	}
+	return false
 }

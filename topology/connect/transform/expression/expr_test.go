@@ -178,3 +178,49 @@ func TestCopiedFieldsAreDescribed(t *testing.T) {
 		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }
+
+// Goal: bytes that are no text are not changed in silence, and the remedy works.
+func TestBytesThatAreNoText(t *testing.T) {
+	v := data.Value{Tree: data.Object{{Name: "b", Value: []byte{0xff, 0x10}}}}
+	for settings, want := range map[string]string{
+		"set.c=value.b":           "is not UTF-8",
+		"set.c=[value]":           "is not UTF-8",
+		"set.c=toBase64(value.b)": `"c":"/xA="`,
+	} {
+		if got := outcome(settings, v); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", settings, got, want)
+		}
+	}
+}
+
+// Goal: in a sample, a field that an expression sets does not keep its former type, and the other fields keep theirs.
+func TestTypesOfSample(t *testing.T) {
+	for _, c := range []struct {
+		settings string
+		inSink   bool
+		want     string
+	}{
+		{"set.b=value.s", false, "s:string "},
+		{"set.b=value.s", true, "b:string s:string "},
+		{"set.c=value.b ;; set.k=1", false, "b:bytes s:string "},
+		{"set.c=value.b", true, "b:bytes s:string c:bytes "},
+		{"set.b=upper(value.s)", true, "s:string "},
+		{"set.k=1", false, "b:bytes s:string k:int64 "},
+		{"filter=value.s != nil", false, "b:bytes s:string "},
+	} {
+		row := &data.Schema{Type: data.TypeStruct, Fields: []data.Field{
+			{Name: "b", Schema: &data.Schema{Type: data.TypeBytes, Optional: true}},
+			{Name: "s", Schema: &data.Schema{Type: data.TypeString, Optional: true}},
+		}}
+		chain, _ := chainOf(c.settings)
+		r := connect.Record{Topic: "in", Value: data.Value{Schema: row, Tree: data.Object{{Name: "b"}, {Name: "s"}}}}
+		err := chain.ApplyToSample(&r, c.inSink)
+		var got string
+		for _, f := range transform.RowSchema(r).Fields {
+			got += fmt.Sprintf("%s:%s ", f.Name, f.Schema.Type)
+		}
+		if err != nil || got != c.want {
+			t.Errorf("%s, in a sink %t: got %q, %v, want %q", c.settings, c.inSink, got, err, c.want)
+		}
+	}
+}
