@@ -66,7 +66,7 @@ func (x *Index) retire(b *block, facts *facts, f *fact) {
 	x.removeFact(b, facts, f)
 	x.saved.unsaved = true
 	if !x.evictions.active {
-		x.expired, x.expiredEnd = x.expired+1, max(x.expiredEnd, o+1)
+		x.noteExpired(o)
 	}
 }
 

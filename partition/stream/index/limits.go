@@ -192,6 +192,9 @@ func (x *Index) remove(b *block, h held, name string, s *subject) {
 		if s != nil {
 			s.lapsed = false
 		}
+		if !x.evictions.active && h.offset >= x.evictions.end { // else its age has ended, which is an eviction
+			x.noteExpired(h.offset)
+		}
 	}
 	b.live.clear(int(h.offset - b.base))
 	b.count--
