@@ -73,7 +73,7 @@ type position struct {
 	// Shown for noticeFor.
 	Missed   int64     `json:"missed,omitempty"`
 	MissedAt time.Time `json:"missed_at,omitzero"`
-	UnsureAt time.Time `json:"unsure_at,omitzero"` // see Tailed.Unsure
+	UnsureAt time.Time `json:"unsure_at,omitzero"` // see dropUnsure
 	Notice   string    `json:"notice,omitempty"`
 	NoticeAt time.Time `json:"notice_at,omitzero"`
 

@@ -66,7 +66,8 @@ func (c *Core) find(req ReqID, q Find) error {
 		found = c.findNext(filter, q, limit)
 	case FindNextToCopy:
 		found = c.findNext(filter, q, limit)
-		found.Inert, _ = c.inertAmong(found.Offsets)
+		found.Inert = slices.Concat(c.inertAmong(found.Offsets))
+		slices.Sort(found.Inert)
 	case FindLast:
 		if last, ok := c.index.Last(filter); ok {
 			found.Offsets = []record.Offset{last}

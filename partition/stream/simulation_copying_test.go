@@ -89,6 +89,11 @@ func (s *copyingRun) readOrigin(l *life, r ReadOrigin) {
 		}
 		var records []record.Record
 		for _, o := range in.Tailed.Offsets {
+			if origin.log[o].compacted { // as the broker does
+				origin.give(origin.life, Missing{Offsets: []record.Offset{o}})
+				s.readOrigin(l, r)
+				return
+			}
 			records = append(records, origin.log[o].Record)
 		}
 		in.Tailed.Fill(records)

@@ -10,6 +10,7 @@ package stream
 // rejects stops its feed, which tries it again with backoff. positions.go explains why each record is copied once.
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -350,11 +351,58 @@ func (c *Core) warn(f *feed, a *Tailed) (isNew bool) {
 		f.Missed, f.MissedAt = f.Missed+a.Missed, c.wall.UTC()
 		c.positions.touch(f.position)
 	}
-	if a.Unsure {
+	if c.dropUnsure(f, a) {
 		isNew, f.UnsureAt = isNew || !c.isRecent(f.UnsureAt), c.wall.UTC()
 		c.positions.touch(f.position)
 	}
 	return isNew
+}
+
+// dropUnsure takes the header from the rollups whose outcome the origin does not know. It reports whether one would have removed a
+// record here.
+func (c *Core) dropUnsure(f *feed, a *Tailed) (matters bool) {
+	if len(a.Unsure) == 0 || len(a.Records) == 0 {
+		return false
+	}
+	if c.rules().AllowRollup && c.index.End() < c.positions.copiedEnd { // the index lacks the last copies, so it is read again
+		f.again.failed(c.now)
+		a.Unread()
+		return false
+	}
+	matters = c.rules().AllowRollup && c.holdsNamed(f, a)
+	a.Records = slices.Clone(a.Records)
+	DropRollups(a.Records, a.Unsure)
+	return matters
+}
+
+// holdsNamed reports whether the stream may have a record that an unsure rollup names. The earlier records of the response have outlived
+// the rollup in the origin, so they count only if a transform gives them its subject.
+func (c *Core) holdsNamed(f *feed, a *Tailed) bool {
+	holdsAny, blind, origins := c.index.Records() > 0, c.index.SubjectsErr() != nil, map[string][]byte{}
+	for i := range a.Records {
+		r := &a.Records[i]
+		key, err := c.keyOfCopy(f, nats.AppendSubject(nil, a.Prefix, r.Key))
+		if err != nil { // the round ends here
+			return false
+		}
+		subject := c.subjectOf(&record.Record{Key: key})
+		earlier, repeats := origins[subject]
+		origins[subject] = r.Key
+		if _, unsure := slices.BinarySearch(a.Unsure, r.Offset); !unsure || r.Offset < c.done(f) {
+			continue
+		}
+		if blind || bytes.EqualFold(c.rollupOf(r), []byte("all")) {
+			if holdsAny {
+				return true
+			}
+			continue
+		}
+		held, _ := c.index.Subject(subject)
+		if (held > 0 || repeats && !bytes.Equal(earlier, r.Key)) && c.settings.Limits.MaxPerSubject != 1 { // else the limit replaces it
+			return true
+		}
+	}
+	return false
 }
 
 // onTailed takes a response of the feed's origin. r is nil unless it is that of a round.

@@ -53,6 +53,8 @@ type Tally struct {
 	SinceMs int64         `json:"since_ms,omitempty"` // the reader has all records that were written before
 	MarkMs  int64         `json:"mark_ms,omitempty"`  // the next SinceMs,
 	Mark    record.Offset `json:"mark,omitempty"`     // once the reader is here
+	Gaps    int64         `json:"gaps,omitempty"`     // that were counted as missed,
+	GapsAt  record.Offset `json:"gaps_at,omitempty"`  // from here on
 }
 
 // Reached says that a log had an end in a leader's term. A log that later has less of that term has lost committed records.
@@ -64,7 +66,8 @@ type Reached struct {
 // Tailed is the response to Tail.
 type Tailed struct {
 	Offsets []record.Offset // from the core; the broker replaces them with Records
-	Inert   []record.Offset // those of them with a rollup that is not known to have acted here; see DropRollups
+	Inert   []record.Offset // those of them with a rollup that has not acted here; see DropRollups
+	Unsure  []record.Offset // those with one that may have; the reader drops it
 	Records []record.Record // read-only
 	Prefix  string          // of their subjects
 
@@ -75,7 +78,6 @@ type Tailed struct {
 
 	Missed int64 // at most so many records from Tail.From on were removed, other than by a newer one, or taken from the queue
 	Tally  Tally
-	Unsure bool // a record has lost the header of a rollup that may have acted here
 
 	Seen     Reached // from the broker
 	Diverged bool    // the log has lost what Tail.Seen had from End on, and may have other records there; no other field is set
@@ -98,11 +100,13 @@ func DropRollups(records []record.Record, inert []record.Offset) {
 	}
 }
 
-// inertAmong returns the offsets of the rollups that are not known to have acted, and whether one of those may have.
-func (c *Core) inertAmong(offsets []record.Offset) (inert []record.Offset, unsure bool) {
+// inertAmong returns the offsets of the rollups that have not acted, and of those whose outcome is unknown.
+func (c *Core) inertAmong(offsets []record.Offset) (inert, unsure []record.Offset) {
 	for _, o := range offsets {
-		if rollup := c.index.RollupAt(o); rollup == index.RollupIgnored || rollup == index.RollupUnknown {
-			inert, unsure = append(inert, o), unsure || rollup == index.RollupUnknown
+		if rollup := c.index.RollupAt(o); rollup == index.RollupIgnored {
+			inert = append(inert, o)
+		} else if rollup == index.RollupUnknown {
+			unsure = append(unsure, o)
 		}
 	}
 	return inert, unsure
@@ -236,19 +240,25 @@ func (c *Core) skipMissed(t *tail) {
 }
 
 // missTombstones counts the gaps before a reader that is behind for longer than a compacted log keeps tombstones. Nothing tells those
-// from replaced records, and its copy would keep the deleted keys. The mark moves rarely, since the reader saves each change.
+// from replaced records, and its copy would keep the deleted keys. The index has a compacted tombstone until a read misses it, so each
+// Tail counts the new gaps until the reader has caught up. The mark of any other reader moves rarely, since it saves each change.
 func (c *Core) missTombstones(t *tail) {
 	if !c.settings.Compacted {
 		return
 	}
 	tally, end, now, keptMs := &t.Tally, c.index.End(), c.wall.UnixMilli(), c.settings.TombstonesFor.Milliseconds()
-	if t.next >= tally.Mark && now-tally.MarkMs >= keptMs/8 || tally.MarkMs == 0 {
+	isLate := func() bool { return now-tally.SinceMs > keptMs }
+	if t.next >= tally.Mark && (now-tally.MarkMs >= keptMs/8 || isLate()) || tally.MarkMs == 0 {
 		tally.SinceMs, tally.MarkMs, tally.Mark = cmp.Or(tally.MarkMs, now), now, end
 	}
-	if now-tally.SinceMs > keptMs {
-		t.missed += max(int64(end-t.next)-c.index.Count(nil, t.next), 0)
-		tally.SinceMs = now
+	if !isLate() {
+		tally.Gaps, tally.GapsAt = 0, 0
+		return
 	}
+	gapsFrom := func(o record.Offset) int64 { return max(int64(end-o)-c.index.Count(nil, o), 0) }
+	ahead, added := gapsFrom(t.next), gapsFrom(tally.GapsAt)-tally.Gaps
+	t.missed += max(min(ahead, added), 0)
+	tally.Gaps, tally.GapsAt = ahead, t.next
 }
 
 // advanceTail moves a Tail to its next record, and reports whether it has one.

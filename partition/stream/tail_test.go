@@ -92,6 +92,50 @@ func TestRollupOfEarlierRelease(t *testing.T) {
 	}
 }
 
+// Goal: a rollup of 0.3.0 is reported only by a copy in which it would have removed something. Method: a copy that is down while the
+// origin gets the rollup; it has the three records of subject k, or is new.
+func TestRollupOfEarlierReleaseNamesNothing(t *testing.T) {
+	renames := []config.Mapping{{Source: "s.>", Destination: "s.x.>"}}
+	renamed := config.Stream{Sources: []config.StreamSource{{Name: "a", Transforms: renames}}}
+	for _, rules := range []config.Stream{sourceOfA, mirrorOfA, renamed} {
+		for _, c := range []struct {
+			kind, key      string
+			isNew, ignores bool
+			perSubject     int64
+			report         string
+		}{
+			{kind: "sub", key: "k", report: "release 0.3.0"}, {kind: "all", key: "other", report: "release 0.3.0"},
+			{kind: "sub", key: "other"}, {kind: "sub", key: "k", perSubject: 1}, {kind: "all", key: "k", ignores: true},
+			{kind: "sub", key: "k", isNew: true}, {kind: "all", key: "k", isNew: true},
+		} {
+			t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
+				rules.AllowRollup, rules.MaxPerSubject = !c.ignores, c.perSubject
+				s := newCopyingRun(1, &rules)
+				if !c.isNew {
+					s = caughtUp(rules)
+				}
+				s.end(s.life)
+				s.origins["a"].rollUpAsEarlierRelease(proposal(c.key, "", nats.HeaderRollup, c.kind).Record)
+				s.restart()
+				s.pass(3 * time.Second)
+				s.reports(t, c.report)
+				same(t, "the copied header", string(header(&s.log[len(s.log)-1].Record, nats.HeaderRollup)), "")
+			})
+		}
+	}
+}
+
+func (w *world) rollUpAsEarlierRelease(r record.Record) {
+	settings := settingsOf(&config.Stream{AllowRollup: true})
+	settings.StoresRollups = false
+	w.configure(settings)
+	w.run(time.Second, nil)
+	w.produceRecord(r, false)
+	w.run(3*time.Second, nil)
+	w.restart()
+	w.run(time.Second, nil)
+}
+
 // Goal: an update that allows rollups does not let the earlier ones act. Method: a stream without a checkpoint, which does not run.
 func TestLateRollupsWithoutCheckpoint(t *testing.T) {
 	w := newWorld(1, &config.Stream{})
@@ -197,6 +241,19 @@ func TestExpiredMessageIsReported(t *testing.T) {
 	}
 }
 
+// Goal: the same holds if a delete marker replaces the message. Method: the only one of its subject, behind older ones.
+func TestLapsedMessageIsReported(t *testing.T) {
+	for _, runs := range []bool{true, false} {
+		s, origin := lagging(config.Stream{AllowTTL: true, AllowRollup: true, MarkerTTL: 24 * time.Hour}, false)
+		origin.produceRecord(proposal("alone", "", nats.HeaderTTL, "1m").Record, false)
+		if runs {
+			s.pass(2 * time.Minute)
+		}
+		s.resume()
+		s.reports(t, "up to 1 messages")
+	}
+}
+
 // Goal: a source reports that compaction may have removed a tombstone before it was copied. Method: a gap, while the source is down for
 // longer than tombstones are kept, and for less.
 func TestCompactedTombstoneIsReported(t *testing.T) {
@@ -213,6 +270,46 @@ func TestCompactedTombstoneIsReported(t *testing.T) {
 		origin.log[3].compacted = true
 		s.resume()
 		s.reports(t, report)
+	}
+}
+
+// Goal: that holds for a tombstone that the origin's index still has, and each counts once. Method: the origin keeps running while the
+// copy is down, or waits at its limit; compaction comes after the hour for which tombstones are kept. Later gaps are no losses.
+func TestIndexedTombstoneIsReported(t *testing.T) {
+	for _, rules := range []config.Stream{sourceOfA, mirrorOfA} {
+		for _, polls := range []bool{false, true} {
+			rules.MaxRecords, rules.DiscardNew = 3, true
+			s := caughtUp(rules)
+			origin := s.origins["a"]
+			origin.settings.Compacted, origin.settings.TombstonesFor = true, time.Hour
+			origin.configure(origin.settings)
+			if s.pass(3 * tailWait); !polls {
+				s.end(s.life)
+			}
+			s.pass(2 * tailWait)
+			for _, key := range []string{"k", "deleted", "k", "deleted too", "k"} {
+				origin.produce(key, false)
+			}
+			s.pass(90 * time.Minute)
+			origin.log[4].compacted, origin.log[6].compacted = true, true
+			rules.MaxRecords = 0
+			if s.settings = settingsOf(&rules); polls {
+				s.configure(s.settings)
+			} else {
+				s.restart()
+			}
+			s.pass(3 * tailWait)
+			s.reports(t, "up to 2 messages")
+
+			s.end(s.life)
+			s.pass(2 * tailWait)
+			origin.produce("k", false)
+			origin.produce("k", false)
+			origin.log[8].compacted = true
+			s.restart()
+			s.pass(3 * tailWait)
+			s.reports(t, "up to 2 messages")
+		}
 	}
 }
 

@@ -42,7 +42,7 @@ func TestStoredOrigin(t *testing.T) {
 		t.Fatalf("%+v", e)
 	}
 	a, _ := e.Replies[0].Answer.(stream.Tailed)
-	if len(a.Offsets) != 3 || !slices.Equal(a.Inert, []record.Offset{0, 1}) || !a.Unsure || a.Missed != 1 {
+	if len(a.Offsets) != 3 || !slices.Equal(a.Unsure, []record.Offset{0}) || !slices.Equal(a.Inert, []record.Offset{1}) || a.Missed != 1 {
 		t.Errorf("%+v", e.Replies[0].Answer)
 	}
 }

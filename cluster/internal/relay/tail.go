@@ -60,7 +60,10 @@ func (w *writer) tailed(a stream.Tailed) {
 	w.number(int64(a.End))
 	w.number(a.Missed)
 	w.tally(a.Tally)
-	w.flag(a.Unsure)
+	w.count(len(a.Unsure))
+	for _, o := range a.Unsure {
+		w.number(int64(o))
+	}
 	w.reached(a.Seen)
 	w.flag(a.Diverged)
 	w.records(a.Records)
@@ -70,7 +73,8 @@ func (r *reader) tailed() stream.Tailed {
 	return stream.Tailed{
 		Prefix: r.text(), Began: record.Offset(r.number()), Next: record.Offset(r.number()), Pending: r.number(),
 		End: record.Offset(r.number()), Missed: r.number(),
-		Tally: r.tally(), Unsure: r.flag(), Seen: r.reached(), Diverged: r.flag(), Records: list(r, r.record),
+		Tally: r.tally(), Unsure: list(r, func() record.Offset { return record.Offset(r.number()) }),
+		Seen: r.reached(), Diverged: r.flag(), Records: list(r, r.record),
 	}
 }
 
@@ -82,12 +86,14 @@ func (w *writer) tally(t stream.Tally) {
 	w.number(t.SinceMs)
 	w.number(t.MarkMs)
 	w.number(int64(t.Mark))
+	w.number(t.Gaps)
+	w.number(int64(t.GapsAt))
 }
 
 func (r *reader) tally() stream.Tally {
 	return stream.Tally{
 		Deleted: r.number(), Evicted: r.number(), Queue: r.number(), Filters: r.number(),
-		SinceMs: r.number(), MarkMs: r.number(), Mark: record.Offset(r.number()),
+		SinceMs: r.number(), MarkMs: r.number(), Mark: record.Offset(r.number()), Gaps: r.number(), GapsAt: record.Offset(r.number()),
 	}
 }
 
