@@ -169,3 +169,22 @@ func TestMoveReportsDropsInTheMiddle(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+// Goal: a mirror that lags for moments doubts no stream that loses only what is copied. Method: a hundred subjects at their limit behind
+// a first message that stays; each gets fewer new messages than the limit.
+func TestMoveOfBusySubjectsDoubtsNothing(t *testing.T) {
+	m := newMove(t, 1)
+	m.there.newStream(jetstream.StreamConfig{Name: "busy", MaxMsgsPerSubject: 100})
+	m.there.send("busy.first", "")
+	for subject := range 100 {
+		m.there.sendMany(fmt.Sprint("busy.", subject), 100)
+	}
+	m.says(0, "mirror add old username=mover password=secret-word refresh.interval.ms=50 --from nats://"+m.address)
+	m.says(0, "mirror status old --wait 2m")
+	for n := range 900 {
+		m.there.sendMany(fmt.Sprint("busy.", n%100), 11)
+	}
+	if out := m.says(0, "mirror promote old --wait 2m"); strings.Contains(out, "may lack") {
+		t.Error(out)
+	}
+}

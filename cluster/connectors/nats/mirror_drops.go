@@ -9,6 +9,9 @@ package nats
 //   - A witness, which is a consumer of all subjects, has got fewer deliveries than messages have left. That also shows purges and deletes,
 //     unless redeliveries make up for them.
 //
+// A description does not say where the gaps are, and those of a busy stream mostly lie behind the copy. So a doubt is reported only for
+// the gaps that the copy passes, and the sample carries the rest until the copy is beyond the end that the stream had.
+//
 // The last sample is stored together with the doubts, so the next audit covers any break, and a promotion covers the rest.
 //
 // In other streams countMissed counts what leaves at the start. They are audited only for the limits that remove from the middle.
@@ -56,6 +59,13 @@ type sample struct {
 	// MeanBytes is the size of a message when the stream last had some.
 	MeanBytes int64     `json:"mean_bytes,omitempty"`
 	Witnesses []witness `json:"witnesses,omitempty"`
+	Ahead     doubt     `json:"ahead,omitzero"`
+}
+
+// doubt is what may have been dropped between the copy and End.
+type doubt struct {
+	mirror.Drops
+	End record.Offset `json:"end"`
 }
 
 // limits has those that remove messages, and not those that reject new ones.
@@ -212,11 +222,26 @@ func (a *audit) noteCopied(records []record.Record, o *original, copyEnd record.
 	}
 }
 
-// uncopied is the most messages that can have left without being copied.
-func (a *audit) uncopied() int64 {
-	s, n := a.stored, a.last
-	passed, ahead := int64(n.Uncopied-s.Uncopied)-a.copied, min(int64(n.End-n.First)-n.Msgs, int64(n.End-n.Uncopied))
-	return min(passed+ahead, s.removedUntil(n))
+// divide returns the drops among the gaps that the copy has passed, and those that may lie ahead of it. cause is "" unless the messages
+// that have left during this audit are doubted.
+func (a *audit) divide(cause string) (passed mirror.Drops, ahead doubt) {
+	s, n, d := a.stored, a.last, a.stored.Ahead
+	if removed := s.removedUntil(n); cause != "" && removed > 0 {
+		d = doubt{mirror.Drops{AtMost: d.AtMost + removed, Cause: cause}, n.End}
+	}
+	if gaps := min(int64(n.Uncopied-s.Uncopied)-a.copied, d.AtMost); gaps > 0 {
+		passed = mirror.Drops{AtMost: gaps, Cause: d.Cause}
+	}
+	if d.AtMost = min(d.AtMost-passed.AtMost, int64(n.End-n.First)-n.Msgs, int64(d.End-n.Uncopied)); d.AtMost > 0 {
+		ahead = d
+	}
+	return passed, ahead
+}
+
+// hasGaps reports whether a message can have left without being copied.
+func (a *audit) hasGaps() bool {
+	passed, ahead := a.divide("any")
+	return a.stored.removedUntil(a.last) > 0 && passed.AtMost+ahead.AtMost > 0
 }
 
 // isUrgent reports whether a promotion may follow, and would doubt a limit because it knows none of the descriptions in between.
@@ -224,14 +249,11 @@ func (a *audit) isUrgent(o *original) bool {
 	return o.Time.Sub(o.State.LastTime) >= quietTime && a.last.Uncopied == a.last.End && a.stored.reachedUntil(a.last) != ""
 }
 
-// findDrops ends an audit with the newest description.
-func (c *streamCopy) findDrops(ctx context.Context, a *audit) (mirror.Drops, error) {
+// findDrops ends an audit with the newest description, and leaves what is ahead of the copy in its last sample.
+func (c *streamCopy) findDrops(ctx context.Context, a *audit) (passed mirror.Drops, _ error) {
 	a.observe(c.original, c.end)
-	if a.uncopied() <= 0 {
-		return mirror.Drops{}, nil
-	}
 	cause := a.reached
-	if cause == "" && len(a.stored.Witnesses) > 0 {
+	if cause == "" && len(a.stored.Witnesses) > 0 && a.hasGaps() {
 		consumers, err := c.source.consumers(ctx, c.topic.Name)
 		if err != nil {
 			return mirror.Drops{}, err
@@ -240,10 +262,8 @@ func (c *streamCopy) findDrops(ctx context.Context, a *audit) (mirror.Drops, err
 			cause = "a purge, a delete or a limit"
 		}
 	}
-	if cause == "" {
-		return mirror.Drops{}, nil
-	}
-	return mirror.Drops{AtMost: a.uncopied(), Cause: cause}, nil
+	passed, a.last.Ahead = a.divide(cause)
+	return passed, nil
 }
 
 func (o *original) removesAcknowledged() bool { return o.config.Retention != jsapi.LimitsPolicy }
@@ -297,6 +317,9 @@ func (c *candidate) warnOfDrops(ctx context.Context) error {
 		return nil
 	}
 	found, err := c.findDrops(ctx, a)
+	if ahead := a.last.Ahead; ahead.AtMost > 0 { // the copy ends here
+		found = mirror.Drops{AtMost: found.AtMost + ahead.AtMost, Cause: ahead.Cause}
+	}
 	if found.AtMost > 0 {
 		c.warnings = append(c.warnings, mirrorstatus.DropWarning(c.topic.Name, found))
 	}
