@@ -38,6 +38,9 @@ func TestSinkKeepsDifferences(t *testing.T) {
 			step("t", `{"id":2} {"v":"b"}`, "TOAST")
 			step("t", remedy, "")
 		}
+		step("t", `{"id":3} {"id":3}`, "")
+		step("t", `{"id":3} {"id":103}`, "differs between the key and the value")
+		step("t", `null {"op":"t","source":{},"before":null,"after":null}`, "")
 		step("wide", `{"id":1} {"id":1,"n":1}`, "")
 		step("wide", `{"id":1} {"id":1,"n":1}`, "")
 		said := step("wide", `{"id":1} {"id":1,"n":2}`, "pk.fields=id ")

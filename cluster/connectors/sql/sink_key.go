@@ -34,6 +34,7 @@ func (s *sink) guardKey(e *edit, t *table, key []field) []field {
 		return key
 	case len(own) == len(key) && s.hasAll(own, key):
 		e.otherKey = len(t.key) > 0 && !s.isPrimary(own, t)
+		s.checkKeyValues(e, key, own)
 		return key
 	}
 	if written := !slices.ContainsFunc(own, func(f field) bool { return !s.isWritten(e, t, f) }); s.keyFields != nil || !written {
@@ -49,6 +50,23 @@ func (s *sink) guardKey(e *edit, t *table, key []field) []field {
 		return s.watchOldRows(e, t, s.bothKeys(e, key, own), own)
 	}
 	return s.bothKeys(e, key, own)
+}
+
+// checkKeyValues finds a column of the key that a transform has changed in only the value or the key. Rows are written by the first, and
+// deleted by the second.
+func (s *sink) checkKeyValues(e *edit, key, own []field) {
+	for _, f := range key {
+		if inKey, _ := s.find(own, f.name); e.isChange && isOtherValue(f.value.Tree, inKey.value.Tree) {
+			e.differs("key values", "table %q may miss deletions or merge rows, because its column %q differs between the key and the value "+
+				"of its records: transform both alike or neither, and read it again with %s --truncate", e.target.name, f.name, e.snapshotCommand())
+		}
+	}
+}
+
+// isOtherValue compares only integers and text, since the converters of keys and values may give other values in different forms.
+func isOtherValue(a, b any) bool {
+	x, y := reflect.ValueOf(a), reflect.ValueOf(b)
+	return x.CanInt() && y.CanInt() && x.Int() != y.Int() || x.Kind() == reflect.String && y.Kind() == reflect.String && a != b
 }
 
 // watchOldRows is for an edit that may have changed a column of key, and so miss its old row. It returns key in the order that findOldRows
