@@ -24,6 +24,7 @@ type link struct {
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
 	assignments    []assignment
+	masksBytes     bool
 	isExpr, routes bool // routes: an expression chooses the topic
 }
 
@@ -58,7 +59,12 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			continue
 		}
 		was := r.Value
-		if keep, err = l.step(r); err != nil {
+		if l.masksBytes {
+			keep, err = columns.stepOnBytes(l.step, r)
+		} else {
+			keep, err = l.step(r)
+		}
+		if err != nil {
 			*r = before
 			return false, fmt.Errorf("transform %s: %w", l.alias, err)
 		}
@@ -130,6 +136,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 	if len(more) == 0 {
 		c = trimmed(kind.Keys, c)
 		l.moves, l.assignments = moverOf(kind.Name, c), assignmentsOf(kind.Name, c)
+		l.masksBytes = kind.Name == maskPattern.name+"$Value"
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 	}
 	return l, append(problems, more...)

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 // Goal: ms-types names the columns whose values are unchanged. Method: transforms of a row, and of its envelope.
@@ -162,5 +163,28 @@ func TestHeadersFollowRandomChains(t *testing.T) {
 				t.Fatalf("seed %d: %s: the field %s comes from %s, and the headers are %s and %s", seed, line, m.Name, m.Value, types, notes)
 			}
 		}
+	}
+}
+
+// Goal: MaskPattern masks bytes that plain JSON has as base64 or hex, and they stay bytes.
+func TestMaskPatternOnEncodedBytes(t *testing.T) {
+	const (
+		header = `{"b":"bytes","h":"hex","list":"bytes"}`
+		row    = `{"b":"YUBiLm9yZw==","h":"6140622e6f7267","list":["YUBiLm9yZw==",null,"/w=="],"t":"YUBiLm9yZw=="}` // a@b.org
+		want   = `{"b":"WFhYQGIub3Jn","h":"58585840622e6f7267","list":["WFhYQGIub3Jn",null,"/w=="],"t":"YUBiLm9yZw=="}`
+	)
+	v, types := headerAfter(t, "MaskPattern ; patterns=email", row, change.HeaderTypes, header)
+	if got := string(data.AppendJSON(nil, v)); got != want || types != header {
+		t.Errorf("got %s with %s, want %s", got, types, want)
+	}
+}
+
+// Goal: a sink does not take the mask of base64 for bytes.
+func TestSampleOfMaskedBytes(t *testing.T) {
+	row := &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: "b", Schema: &data.Schema{Type: data.TypeBytes, Optional: true}}}}
+	r := connect.Record{Topic: "t", Value: data.Value{Schema: row, Tree: data.Object{{Name: "b"}}}}
+	err := chainOf(t, "MaskField ; fields=b ; replacement=XXXX").ApplyToSample(&r, true)
+	if err != nil || len(transform.RowSchema(r).Fields) > 0 {
+		t.Errorf("the columns are %v, %v", transform.RowSchema(r).Fields, err)
 	}
 }

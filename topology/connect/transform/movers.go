@@ -52,7 +52,7 @@ type assignment struct {
 
 var fieldReference = regexp.MustCompile(`^\s*value\??\.(\w+(?:\??\.\w+)*)\s*$`)
 
-// assignmentsOf returns the fields that MaskField or Expr replaces. An expression that only names a field, such as value.photo, copies it.
+// assignmentsOf returns the fields that MaskField or Expr replaces.
 func assignmentsOf(kind string, c connect.Config) (all []assignment) {
 	switch kind {
 	case maskField.name + "$Value":
@@ -63,9 +63,7 @@ func assignmentsOf(kind string, c connect.Config) (all []assignment) {
 	case exprName:
 		for _, name := range slices.Sorted(maps.Keys(c.Below("set."))) {
 			a, source := assignment{to: NewField(name), isCast: c["cast."+name] != ""}, c["set."+name]
-			if m := fieldReference.FindStringSubmatch(source); m != nil {
-				a.from = strings.Split(strings.ReplaceAll(m[1], "?", ""), ".")
-			} else {
+			if a.from = CopiedField(source); a.from == nil {
 				column := a.to.path[len(a.to.path)-1]
 				a.reads, _ = regexp.MatchString(`(^|\W)`+regexp.QuoteMeta(column)+`(\W|$)`, source) // a name that is not UTF-8 matches nothing
 			}
@@ -73,4 +71,12 @@ func assignmentsOf(kind string, c connect.Config) (all []assignment) {
 		}
 	}
 	return all
+}
+
+// CopiedField returns the path of the field that an expression only names, such as value.photo, or nil.
+func CopiedField(expression string) []string {
+	if m := fieldReference.FindStringSubmatch(expression); m != nil {
+		return strings.Split(strings.ReplaceAll(m[1], "?", ""), ".")
+	}
+	return nil
 }

@@ -39,6 +39,8 @@ func (c *Chain) ApplyToSample(r *connect.Record, inSink bool) (first error) {
 		}
 		if l.isExpr {
 			err = l.typeAssignments(r, was.Value, err == nil, inSink)
+		} else if inSink {
+			l.typeMasks(r)
 		}
 		first = cmp.Or(first, err)
 	}
@@ -66,6 +68,19 @@ func (l *link) typeAssignments(r *connect.Record, was data.Value, evaluated, inS
 		}
 	}
 	return err
+}
+
+// typeMasks takes the type from bytes that MaskField replaces. In parsed JSON they are a string, and so is their mask.
+func (l *link) typeMasks(r *connect.Record) {
+	for _, a := range l.assignments {
+		field, found := a.to.Get(r.Value)
+		if isBytes := found && field.Schema != nil && field.Schema.Type == data.TypeBytes && field.Schema.Name == ""; !isBytes {
+			continue
+		}
+		if v, err := a.to.Set(r.Value, data.Value{Schema: unknownType}); err == nil {
+			r.Value = v
+		}
+	}
 }
 
 // RowSchema returns the columns of a sample whose types are known, or nil.

@@ -41,6 +41,7 @@ type computed struct {
 	*program
 	field *transform.Field
 	cast  data.Type // 0 keeps the type of the result
+	from  []string  // the field that it only copies, or nil
 }
 
 func newStep(c connect.Config) (connect.Step, []connect.Problem) {
@@ -68,7 +69,7 @@ func newStep(c connect.Config) (connect.Step, []connect.Problem) {
 	}
 	for _, name := range names {
 		to, _ := transform.ScalarType(c["cast."+name])
-		s.fields = append(s.fields, computed{compile("set." + name), transform.NewField(name), to})
+		s.fields = append(s.fields, computed{compile("set." + name), transform.NewField(name), to, transform.CopiedField(c["set."+name])})
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Below("cast."))) {
 		if _, ok := transform.ScalarType(c["cast."+name]); !ok || !slices.Contains(names, name) {
@@ -97,8 +98,8 @@ func (s *step) apply(r *connect.Record) (keep bool, err error) {
 			return false, err
 		}
 	}
-	for i := 0; i < len(s.fields) && r.Value.Tree != nil; i++ {
-		if r.Value, err = s.set(r.Value, s.fields[i]); err != nil {
+	for i, original := 0, r.Value; i < len(s.fields) && r.Value.Tree != nil; i++ {
+		if r.Value, err = s.set(r.Value, original, s.fields[i]); err != nil {
 			return false, err
 		}
 	}
@@ -117,12 +118,15 @@ func (s *step) route(r *connect.Record) error {
 	return transform.Route(r, name)
 }
 
-func (s *step) set(v data.Value, c computed) (data.Value, error) {
+func (s *step) set(v, original data.Value, c computed) (data.Value, error) {
 	result, err := s.machine.run(c.program)
 	if err != nil {
 		return v, err
 	}
 	to, err := c.valueOf(result, v)
+	if exact, ok := c.exactCopy(original); ok {
+		to.Tree = exact
+	}
 	if err == nil {
 		v, err = c.field.Set(v, to)
 	}
@@ -130,6 +134,22 @@ func (s *step) set(v data.Value, c computed) (data.Value, error) {
 		return v, fmt.Errorf("%s: %w", c.key, err)
 	}
 	return v, nil
+}
+
+// exactCopy returns a copied field that may have more digits than the floats of an expression. With a schema, the field's type is that
+// of the expression's result.
+func (c computed) exactCopy(v data.Value) (tree any, ok bool) {
+	if c.from == nil || c.cast != 0 || v.Schema != nil {
+		return nil, false
+	}
+	for _, name := range c.from {
+		v, _ = v.Field(name)
+	}
+	switch v.Tree.(type) {
+	case data.Decimal, []any, data.Object:
+		return v.Tree, true
+	}
+	return nil, false
 }
 
 // Computed fields are optional. These schemas are shared, so that schemas derived from them are built once.
@@ -149,7 +169,8 @@ func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
 		return v, err
 	}
 	if hasInvalidText(v.Tree) { // JSON would replace those bytes
-		return v, errors.New("the result is not UTF-8, since expressions see bytes as text: use toBase64(…), or rename with ReplaceField")
+		return v, errors.New("the result is not UTF-8, since expressions see bytes as text: rename the field with ReplaceField, or " +
+			"write value.FIELD == nil ? nil : toBase64(value.FIELD), and cast that to string")
 	}
 	if c.cast != 0 {
 		v.Tree, err = transform.CastTo(v, c.cast)

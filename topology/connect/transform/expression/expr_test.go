@@ -224,3 +224,12 @@ func TestTypesOfSample(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a copy of a number in plain JSON has all its digits.
+func TestCopyIsExact(t *testing.T) {
+	const n = "123456789012345678.91"
+	got := outcome("set.a=value.n ;; set.b=value.list", parsed(t, `{"n":`+n+`,"list":[`+n+`]}`))
+	if strings.Count(got, n) != 4 {
+		t.Errorf("got %s", got)
+	}
+}
