@@ -20,6 +20,7 @@ type plan struct {
 	table    *table
 	sources  []fieldSource // of each field of an edit
 	inPlace  bool          // the fields are the row
+	twins    [][2]int      // the indexes of a column of the key in the row, and in the record's key
 	columns  []string
 	converts []conversion
 }
@@ -49,6 +50,9 @@ func (s *sink) compile(e *edit, t *table) *plan {
 		if !exists || from.index < 0 || slices.Contains(p.columns, c.Name) {
 			return nil
 		}
+		if inKey := slices.IndexFunc(own, func(k field) bool { return s.sameName(k.name, f.name) }); i < e.keys && !from.inKey && inKey >= 0 {
+			p.twins = append(p.twins, [2]int{from.index, inKey})
+		}
 		p.inPlace = p.inPlace && from == fieldSource{index: i} && e.row[i].name == f.name
 		p.sources, p.columns, p.converts = append(p.sources, from), append(p.columns, c.Name), append(p.converts, s.db.conversionFor(c))
 	}
@@ -76,6 +80,12 @@ func (p *plan) matches(e *edit) bool {
 	}
 	for i := range e.row {
 		if e.row[i].name != m.row[i].name {
+			return false
+		}
+	}
+	key, _ := e.record.Key.Tree.(data.Object)
+	for _, at := range p.twins {
+		if at[1] < len(key) && isOtherValue(e.row[at[0]].value.Tree, key[at[1]].Value) { // checkKeyValues may warn
 			return false
 		}
 	}
