@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"slices"
 
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -19,17 +20,34 @@ func Describe(ctx context.Context, l Attempt) (tables []connect.TableSample, row
 		}
 		defer p.closePlugin(plugin.Close)
 		samples, err := describer.Describe(ctx)
+		var doubtful []connect.Record // an expression has dropped or rejected them
 		for _, s := range samples {
-			if v := p.transform(s.Record, s.Record.Bad); v.Err == nil && !v.Filtered && p.badName(v.After.Topic) == nil {
+			v := p.transform(s.Record, s.Record.Bad)
+			passed := v.Err == nil && !v.Filtered && p.badName(v.After.Topic) == nil
+			if passed {
 				tables = append(tables, connect.TableSample{Schema: s.Schema, Table: s.Table, Record: v.After})
 			}
-			if r := s.Record; r.Bad == nil && l.Chain.ApplyToSample(&r, false) == nil && p.badName(r.Topic) == nil {
+			switch r := s.Record; {
+			case r.Bad != nil || l.Chain.ApplyToSample(&r, false) != nil || p.badName(r.Topic) != nil:
+			case passed:
 				rows = append(rows, r)
+			default:
+				doubtful = append(doubtful, r)
 			}
 		}
+		rows = append(rows, withOtherTopics(doubtful, rows)...)
 		return err
 	})
 	return tables, rows, err
+}
+
+// withOtherTopics leaves out the samples that share a topic with one that has passed: a filter may keep their whole table from it.
+func withOtherTopics(doubtful, passed []connect.Record) []connect.Record {
+	topics := map[string]bool{}
+	for _, r := range passed {
+		topics[r.Topic] = true
+	}
+	return slices.DeleteFunc(doubtful, func(r connect.Record) bool { return topics[r.Topic] })
 }
 
 // EnsureTopic creates a source's topic as its first record would.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // maxAliases bounds the transforms of a chain, and its predicates.
@@ -24,8 +25,8 @@ type link struct {
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
 	assignments    []assignment
-	masksBytes     bool
-	isExpr, routes bool // routes: an expression chooses the topic
+	masked         func(*connect.Record) *data.Value // the side that MaskPattern masks, or nil
+	isExpr, routes bool                              // routes: an expression chooses the topic
 }
 
 // NewChain reads the settings transforms, transforms.*, predicates and predicates.*. kinds lists the types that
@@ -59,10 +60,11 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			continue
 		}
 		was := r.Value
-		if l.masksBytes {
-			keep, err = columns.stepOnBytes(l.step, r)
-		} else {
-			keep, err = l.step(r)
+		if keep, err = l.step(r); keep && err == nil {
+			columns.follow(was, r.Value, &l)
+			if l.masked != nil {
+				err = columns.maskEncoded(l.step, r, l.masked)
+			}
 		}
 		if err != nil {
 			*r = before
@@ -71,7 +73,6 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		if !keep {
 			return false, nil
 		}
-		columns.follow(was, r.Value, &l)
 	}
 	columns.rewrite(r)
 	return true, nil
@@ -136,7 +137,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 	if len(more) == 0 {
 		c = trimmed(kind.Keys, c)
 		l.moves, l.assignments = moverOf(kind.Name, c), assignmentsOf(kind.Name, c)
-		l.masksBytes = kind.Name == maskPattern.name+"$Value"
+		l.masked = maskedSide(kind.Name)
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 	}
 	return l, append(problems, more...)

@@ -118,7 +118,7 @@ func (t *tracer) follow(was, is data.Value, l *link) {
 		}
 		old, _ := treeAt(was, c.path)
 		tree, found := treeAt(is, path)
-		if lostType := c.kind != "" && !l.masksBytes && !sameTree(old, tree); !found || lostType {
+		if lostType := c.kind != "" && !sameTree(old, tree); !found || lostType {
 			path = nil
 		}
 		if leftEnvelope := len(c.path) > 1 && len(path) == 1; leftEnvelope {

@@ -179,12 +179,50 @@ func TestMaskPatternOnEncodedBytes(t *testing.T) {
 	}
 }
 
-// Goal: a sink does not take the mask of base64 for bytes.
-func TestSampleOfMaskedBytes(t *testing.T) {
-	row := &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: "b", Schema: &data.Schema{Type: data.TypeBytes, Optional: true}}}}
-	r := connect.Record{Topic: "t", Value: data.Value{Schema: row, Tree: data.Object{{Name: "b"}}}}
-	err := chainOf(t, "MaskField ; fields=b ; replacement=XXXX").ApplyToSample(&r, true)
-	if err != nil || len(transform.RowSchema(r).Fields) > 0 {
-		t.Errorf("the columns are %v, %v", transform.RowSchema(r).Fields, err)
+// Goal: a pattern that matches the encoded text masks it, whatever its bytes are.
+func TestMaskPatternOnEncodedText(t *testing.T) {
+	v, types := headerAfter(t, "MaskPattern ; regex=.+ ; replacement=-", `{"h":"ff10ab","b":"YUBiLm9yZw=="}`, change.HeaderTypes, `{"b":"bytes","h":"hex"}`)
+	if got := string(data.AppendJSON(nil, v)); got != `{"h":"-","b":"-"}` || types != "" {
+		t.Errorf("got %s with %s", got, types)
+	}
+}
+
+// Goal: bytes in a key are masked like those in the value.
+func TestMaskPatternOnEncodedKey(t *testing.T) {
+	row := data.Value{Tree: data.Object{{Name: "b", Value: "YUBiLm9yZw=="}}}
+	r := connect.Record{Topic: "t", Key: row, Value: row, Headers: []record.Header{{Key: change.HeaderTypes, Value: []byte(`{"b":"bytes"}`)}}}
+	_, err := chainOf(t, "MaskPattern || MaskPattern$Key").Apply(&r)
+	if got := string(data.AppendJSON(data.AppendJSON(nil, r.Key), r.Value)); err != nil || got != strings.Repeat(`{"b":"WFhYQGIub3Jn"}`, 2) {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+// Goal: a sink gets no type for masked or cast bytes, nor for a column whose type differs between the rows of an envelope.
+func TestSampleWithoutTypes(t *testing.T) {
+	row := &data.Schema{Type: data.TypeStruct, Optional: true, Fields: []data.Field{
+		{Name: "b", Schema: &data.Schema{Type: data.TypeBytes, Optional: true}},
+		{Name: "s", Schema: &data.Schema{Type: data.TypeString, Optional: true}},
+	}}
+	envelope := data.Value{
+		Schema: &data.Schema{Type: data.TypeStruct, Fields: []data.Field{
+			{Name: "before", Schema: row}, {Name: "after", Schema: row}, {Name: "op", Schema: &data.Schema{Type: data.TypeString}},
+		}},
+		Tree: data.Object{{Name: "before"}, {Name: "after", Value: data.Object{{Name: "b"}, {Name: "s"}}}, {Name: "op", Value: "r"}},
+	}
+	for line, want := range map[string]string{
+		"Unwrap || MaskField ; fields=b ; replacement=XXXX": "s",
+		"Unwrap || Cast ; spec=b:string":                    "s",
+		"Cast ; spec=after.s:int64":                         "b",
+		"Unwrap || Cast ; spec=s:int64":                     "bs",
+	} {
+		r := connect.Record{Topic: "t", Value: envelope}
+		err := chainOf(t, line).ApplyToSample(&r, true)
+		var got string
+		for _, f := range transform.RowSchema(r).Fields {
+			got += f.Name
+		}
+		if err != nil || got != want {
+			t.Errorf("%s: got %s, %v, want %s", line, got, err, want)
+		}
 	}
 }

@@ -47,12 +47,15 @@ type assignment struct {
 	to     *Field
 	from   []string // the field that it copies, or nil
 	isCast bool
+	varies bool // the expression names the key, the value or the headers
 	reads  bool // the new value may depend on the old one
 }
 
 var fieldReference = regexp.MustCompile(`^\s*value\??\.(\w+(?:\??\.\w+)*)\s*$`)
 
-// assignmentsOf returns the fields that MaskField or Expr replaces.
+var recordReference = regexp.MustCompile(`\b(value|key|headers)\b`)
+
+// assignmentsOf returns the fields that MaskField, Cast or Expr replaces.
 func assignmentsOf(kind string, c connect.Config) (all []assignment) {
 	switch kind {
 	case maskField.name + "$Value":
@@ -60,9 +63,17 @@ func assignmentsOf(kind string, c connect.Config) (all []assignment) {
 		for _, f := range fields {
 			all = append(all, assignment{to: f})
 		}
+	case cast.name + "$Value":
+		for _, spec := range c.List("spec") {
+			if name, _, isField := strings.Cut(spec, ":"); isField {
+				fields, _ := fieldsOf(c, "spec", strings.TrimSpace(name))
+				all = append(all, assignment{to: fields[0], reads: true})
+			}
+		}
 	case exprName:
 		for _, name := range slices.Sorted(maps.Keys(c.Below("set."))) {
 			a, source := assignment{to: NewField(name), isCast: c["cast."+name] != ""}, c["set."+name]
+			a.varies = recordReference.MatchString(source)
 			if a.from = CopiedField(source); a.from == nil {
 				column := a.to.path[len(a.to.path)-1]
 				a.reads, _ = regexp.MatchString(`(^|\W)`+regexp.QuoteMeta(column)+`(\W|$)`, source) // a name that is not UTF-8 matches nothing

@@ -40,7 +40,7 @@ func (c *Chain) ApplyToSample(r *connect.Record, inSink bool) (first error) {
 		if l.isExpr {
 			err = l.typeAssignments(r, was.Value, err == nil, inSink)
 		} else if inSink {
-			l.typeMasks(r)
+			l.untypeBytes(r, was.Value)
 		}
 		first = cmp.Or(first, err)
 	}
@@ -57,7 +57,7 @@ func (l *link) typeAssignments(r *connect.Record, was data.Value, evaluated, inS
 		result, _ := a.to.Get(r.Value)
 		if source, found := defaults(false).at(was, a.from); inSink && a.from != nil && !a.isCast && found {
 			schema = source.Schema
-		} else if evaluated && (a.isCast || result.Tree != nil) {
+		} else if evaluated && (a.isCast || result.Tree != nil && !a.varies) {
 			continue
 		}
 		if r.Value.Schema == nil || r.Value.Tree == nil {
@@ -70,10 +70,11 @@ func (l *link) typeAssignments(r *connect.Record, was data.Value, evaluated, inS
 	return err
 }
 
-// typeMasks takes the type from bytes that MaskField replaces. In parsed JSON they are a string, and so is their mask.
-func (l *link) typeMasks(r *connect.Record) {
+// untypeBytes takes the type from bytes that a step masks or casts. In parsed JSON they are a string, of which only change.HeaderTypes can
+// tell whether it is still base64.
+func (l *link) untypeBytes(r *connect.Record, was data.Value) {
 	for _, a := range l.assignments {
-		field, found := a.to.Get(r.Value)
+		field, found := a.to.Get(was)
 		if isBytes := found && field.Schema != nil && field.Schema.Type == data.TypeBytes && field.Schema.Name == ""; !isBytes {
 			continue
 		}
@@ -83,13 +84,18 @@ func (l *link) typeMasks(r *connect.Record) {
 	}
 }
 
-// RowSchema returns the columns of a sample whose types are known, or nil.
+// RowSchema returns the columns of a sample whose types are known, or nil. A sink uses them for both rows of an envelope.
 func RowSchema(sample connect.Record) *data.Schema {
 	row, _ := change.Row(sample.Value)
 	if row.Schema == nil || row.Schema.Type != data.TypeStruct {
 		return nil
 	}
 	known := *row.Schema
-	known.Fields = slices.DeleteFunc(slices.Clone(known.Fields), func(f data.Field) bool { return f.Schema.Name == unknownType.Name })
+	c, _ := change.Of(sample.Value)
+	known.Fields = slices.DeleteFunc(slices.Clone(known.Fields), func(f data.Field) bool {
+		before, _ := defaults(false).at(c.Before, []string{f.Name})
+		differs := before.Schema != nil && (before.Schema.Type != f.Schema.Type || before.Schema.Name != f.Schema.Name)
+		return differs || f.Schema.Name == unknownType.Name
+	})
 	return &known
 }

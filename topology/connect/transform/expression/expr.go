@@ -169,8 +169,8 @@ func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
 		return v, err
 	}
 	if hasInvalidText(v.Tree) { // JSON would replace those bytes
-		return v, errors.New("the result is not UTF-8, since expressions see bytes as text: rename the field with ReplaceField, or " +
-			"write value.FIELD == nil ? nil : toBase64(value.FIELD), and cast that to string")
+		return v, errors.New("the result is not UTF-8, as after a cut inside a character. If the field has bytes, rename it with " +
+			"ReplaceField, or write value.FIELD == nil ? nil : toBase64(value.FIELD), and cast that to string")
 	}
 	if c.cast != 0 {
 		v.Tree, err = transform.CastTo(v, c.cast)

@@ -205,6 +205,7 @@ func TestTypesOfSample(t *testing.T) {
 		{"set.c=value.b ;; set.k=1", false, "b:bytes s:string "},
 		{"set.c=value.b", true, "b:bytes s:string c:bytes "},
 		{"set.b=upper(value.s)", true, "s:string "},
+		{"set.c=value.s ?? 0", true, "b:bytes s:string "},
 		{"set.k=1", false, "b:bytes s:string k:int64 "},
 		{"filter=value.s != nil", false, "b:bytes s:string "},
 	} {
