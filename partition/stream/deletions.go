@@ -7,6 +7,15 @@ package stream
 //	entries   up to 4: before offset 9, a.>    up to 6: before offset 30, b.1
 //	Tail      has seen 4, from offset 20, filter b.*                             →   up to 2 missed
 //
+// Each way in which a record leaves the index is counted somewhere, or is no loss:
+//
+//	a purge, deletion or erasure, a time to live, the end of a schedule    this list
+//	MaxAge behind a record that stays                                      this list
+//	MaxAge otherwise, MaxRecords, MaxBytes, the log start                  skipMissed, or the reader's queue
+//	work queue or interest retention                                       tailQueue and compareQueue; without a queue, noteRetaining
+//	compaction of a tombstone                                              missTombstones
+//	MaxPerSubject, a rollup, other compaction, a marker before a record    no loss: a newer record has replaced it
+//
 // The list begins with the first Tail, so other streams have no row for it. A Tail's response waits until the row is saved, so no reader
 // has a count that the next incarnation lacks.
 
@@ -36,6 +45,8 @@ type deletion struct {
 	Total  int64         `json:"total"`            // its records, and those of all earlier entries
 	End    record.Offset `json:"end"`              // after its last record
 	Filter string        `json:"filter,omitempty"` // that its records match
+
+	Retained bool `json:"retained,omitempty"` // see noteRetaining
 }
 
 // deletions is the list, the oldest entry first. It is nil before the first Tail.
@@ -97,13 +108,32 @@ func (c *Core) noteDeletion(records int64, end record.Offset, filter string) {
 	if len(filter) > maxDeletionFilterBytes || !nats.ValidFilter(filter) {
 		filter = ""
 	}
-	d := append(c.deletions, deletion{c.deletions.total() + records, end, filter})
+	d := append(c.deletions, deletion{Total: c.deletions.total() + records, End: end, Filter: filter})
 	if len(d) > maxDeletions {
-		d[1].End, d[1].Filter = max(d[0].End, d[1].End), ""
+		d[1].End, d[1].Filter, d[1].Retained = max(d[0].End, d[1].End), "", d[0].Retained || d[1].Retained
 		d = slices.Delete(d, 0, 1)
 	}
 	c.deletions = d
 	c.saveDeletions()
+}
+
+// noteRetaining runs before a stream removes what its queues do not need. A reader without a queue is rejected meanwhile, but may return
+// when the retention is limits again. It then finds an entry without records that it has not seen, and counts all gaps.
+func (c *Core) noteRetaining() {
+	if c.deletions == nil {
+		return
+	}
+	if n := len(c.deletions); n > 0 && c.deletions[n-1].End == 0 {
+		c.deletions[n-1].Total++
+	} else {
+		c.noteDeletion(1, 0, "")
+	}
+	c.deletions[len(c.deletions)-1].Retained = true
+	c.saveDeletions()
+}
+
+func (d deletions) retainedSince(seen int64) bool {
+	return slices.ContainsFunc(d, func(e deletion) bool { return e.Retained && e.Total > seen })
 }
 
 // noteExpired runs before the list is read, and before each checkpoint.

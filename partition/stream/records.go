@@ -147,7 +147,9 @@ func (c *Core) remove(req ReqID, r Remove) error {
 	if !c.index.Remove(r.Offset) {
 		return c.noRecord()
 	}
-	c.noteDeletion(1, r.Offset+1, e.Subject)
+	if !r.Erase { // else checkRemove has
+		c.noteDeletion(1, r.Offset+1, e.Subject)
+	}
 	c.replySaved(req, Removed{Records: 1})
 	return nil
 }
@@ -156,13 +158,15 @@ func (c *Core) checkRemove(req ReqID, r CheckRemove) error {
 	if err := c.allowed("deletes", c.rules().DenyDelete); err != nil {
 		return err
 	}
-	if _, ok := c.index.Get(r.Offset); !ok {
+	e, ok := c.index.Get(r.Offset)
+	if !ok {
 		return c.noRecord()
 	}
+	c.noteDeletion(1, r.Offset+1, e.Subject) // a read or a rebuild may miss the erased record before its Remove arrives
 	if c.rules().AllowSchedules {
 		c.saveScheduleChange(r.Offset)
 		c.replySaved(req, Done{})
-	} else if c.rules().HasSources() { // the record may be all that tells a source's position
+	} else if c.rules().HasSources() || !c.deletionsSaved() { // the record may be all that tells a source's position
 		c.replySaved(req, Done{})
 	} else {
 		c.reply(req, Done{})

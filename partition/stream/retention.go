@@ -33,6 +33,9 @@ func (c *Core) beginRetention() {
 			c.touch(s)
 		}
 	}
+	if c.retaining() {
+		c.noteRetaining()
+	}
 	c.sweeping = false
 	c.sweepFrom(0)
 }

@@ -130,7 +130,9 @@ func (c *Core) advanceSchedule(subject string, r *record.Record) {
 	next := string(header(r, nats.HeaderScheduleNext))
 	if next == nats.SchedulePurge {
 		c.scheduling.forget(subject)
-		c.index.Remove(o.offset)
+		if c.index.Remove(o.offset) {
+			c.noteDeletion(1, o.offset+1, subject)
+		}
 	} else if due, err := time.Parse(time.RFC3339Nano, next); err == nil {
 		c.changeDue(subject, o, r, ceilMs(due))
 	}

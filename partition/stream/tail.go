@@ -47,7 +47,7 @@ type Tally struct {
 	Deleted int64 `json:"deleted,omitempty"` // by purges and deletions; see deletions.go
 	Evicted int64 `json:"evicted,omitempty"` // what the queue has ever missed
 	Queue   int64 `json:"queue,omitempty"`   // when the queue was created, in nanoseconds
-	Filters int64 `json:"filters,omitempty"` // a checksum of its filters
+	Filters int64 `json:"filters,omitempty"` // a checksum of its filters, or of the Tail's
 
 	// For a compacted log; see missTombstones.
 	SinceMs int64         `json:"since_ms,omitempty"` // the reader has all records that were written before
@@ -153,6 +153,7 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 			"name it in the source; for a mirror, keep this one for its messages, and create another with the consumer", sequence(t.next))
 	} else {
 		t.filter, err = filterOf(q.Filters...)
+		t.Tally.Filters = checksumOf(q.Filters...)
 	}
 	if err != nil {
 		return err
@@ -202,10 +203,15 @@ func (c *Core) tailQueue(t *tail) error {
 	return nil
 }
 
+// checksumOf is equal for filters in any order, and for none and that of all subjects.
+func checksumOf(filters ...string) int64 {
+	return int64(crc32.ChecksumIEEE([]byte(cmp.Or(strings.Join(slices.Sorted(slices.Values(filters)), " "), ">"))))
+}
+
 // compareQueue counts what a reader may have missed because its queue was replaced, or has other filters, since its last response.
 func (c *Core) compareQueue(t *tail) {
 	q, end := t.slot.q, c.index.End()
-	created, filters := q.Created().UnixNano(), int64(crc32.ChecksumIEEE([]byte(strings.Join(t.Filters, " "))))
+	created, filters := q.Created().UnixNano(), checksumOf(t.Filters...)
 	switch floor := q.Floor().Next; {
 	case t.Tally.Queue == 0:
 	case t.Tally.Queue != created:
@@ -221,10 +227,7 @@ func (c *Core) compareQueue(t *tail) {
 
 // skipMissed moves a Tail past the start of the stream and the floor of its queue, and counts what it can no longer get.
 func (c *Core) skipMissed(t *tail) {
-	start := c.index.First()
-	if c.settings.Limits.MaxPerSubject > 0 { // a record that a newer one has replaced is not missed
-		start = min(start, c.index.EvictedEnd())
-	}
+	start := c.missedBefore()
 	var floor record.Offset
 	if t.slot != nil {
 		floor = t.slot.q.Floor().Next
@@ -235,8 +238,28 @@ func (c *Core) skipMissed(t *tail) {
 	}
 	t.missed += int64(max(lost-max(t.next, neverWrittenBefore(c.rules()), c.settings.FirstCopied), 0))
 	c.noteExpired()
-	t.missed += c.deletions.since(t.Tally.Deleted, max(t.next, lost), t.Filters)
+	if from := max(t.next, lost); t.slot == nil && c.deletions.retainedSince(t.Tally.Deleted) {
+		t.missed += c.gapsFrom(from)
+	} else {
+		t.missed += c.deletions.since(t.Tally.Deleted, from, t.Filters)
+	}
 	t.next, t.Tally.Deleted = max(t.next, start, floor), c.deletions.total()
+}
+
+// missedBefore returns the start of the stream, but leaves out records of which it is known that newer ones have replaced them.
+func (c *Core) missedBefore() record.Offset {
+	l, end := &c.settings.Limits, c.index.EvictedEnd()
+	if l.MaxPerSubject == 0 {
+		return c.index.First()
+	}
+	if c.ownsLog() || l.MaxRecords > 0 || l.MaxBytes > 0 || l.MaxAge > 0 { // the log start may not show what earlier incarnations have evicted
+		end = max(end, c.index.LoadedFirst())
+	}
+	return min(end, c.index.First())
+}
+
+func (c *Core) gapsFrom(o record.Offset) int64 {
+	return max(int64(c.index.End()-o)-c.index.Count(nil, o), 0)
 }
 
 // missTombstones counts the gaps before a reader that is behind for longer than a compacted log keeps tombstones. Nothing tells those
@@ -255,8 +278,7 @@ func (c *Core) missTombstones(t *tail) {
 		tally.Gaps, tally.GapsAt = 0, 0
 		return
 	}
-	gapsFrom := func(o record.Offset) int64 { return max(int64(end-o)-c.index.Count(nil, o), 0) }
-	ahead, added := gapsFrom(t.next), gapsFrom(tally.GapsAt)-tally.Gaps
+	ahead, added := c.gapsFrom(t.next), c.gapsFrom(tally.GapsAt)-tally.Gaps
 	t.missed += max(min(ahead, added), 0)
 	tally.Gaps, tally.GapsAt = ahead, t.next
 }
@@ -327,10 +349,14 @@ func (c *Core) answerTail(t *tail) {
 		Prefix: c.settings.Prefix, Began: t.began, Next: min(t.next, c.index.End()), End: c.index.End(), Missed: t.missed, Tally: t.Tally,
 	}
 	limit := min(t.Limit, tailRecords)
-	for size := 0; len(a.Offsets) < limit && size < TailBytes; {
+	for size := 0; limit > 0; {
 		e, ok := c.nextOfTail(t, max(t.next, a.Next))
 		if !ok {
 			a.Next = a.End
+			break
+		}
+		if len(a.Offsets) == limit || size >= TailBytes {
+			a.Next = e.Offset // past a gap that is counted, and would count again when the stream's start passes it
 			break
 		}
 		a.Offsets, a.Next, size = append(a.Offsets, e.Offset), e.Offset+1, size+e.Bytes

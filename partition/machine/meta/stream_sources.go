@@ -75,7 +75,8 @@ func checkRetaining(t *placement.Table, topic string, before, after *config.Stre
 	for _, other := range t.Topics {
 		if slices.ContainsFunc(other.Config.Stream.Origins(), wouldMiss) {
 			return fault.New(fault.InvalidConfig, "another stream copies topic %s without a consumer, and would miss messages with %s retention",
-				topic, after.Retention).WithHint("`nats stream report` shows it: give its source a consumer first, or promote its mirror")
+				topic, after.Retention).WithHint("`nats stream report` shows it: promote its mirror, or first give its source a consumer with the " +
+				"same filter and keep its transforms, so that it continues where it is")
 		}
 	}
 	return nil

@@ -75,3 +75,6 @@ func (x *Index) TrackBounds() {
 
 // EvictedEnd is an offset before which the log start is, and every record that this index has evicted.
 func (x *Index) EvictedEnd() record.Offset { return x.evictions.end }
+
+// LoadedFirst is First as of the checkpoint that the index began with. Nothing tells which records before it were evicted.
+func (x *Index) LoadedFirst() record.Offset { return x.evictions.floor }

@@ -20,12 +20,13 @@ func (x *Index) Expire(now time.Time) {
 	x.ids.forget(nowMs-x.limits.DuplicateWindow.Milliseconds(), x.options.MaxIDs)
 }
 
-// noteExpired counts a record that is removed for its time to live. A lapsed one counts only then, since it can be read until it goes.
+// noteExpired counts a record for TakeExpired. A lapsed one counts only when it is removed, since it can be read until then.
 func (x *Index) noteExpired(o record.Offset) {
 	x.expired, x.expiredEnd = x.expired+1, max(x.expiredEnd, o+1)
 }
 
-// TakeExpired returns how many records were removed for their time to live since the last call, and the offset after the last of them.
+// TakeExpired returns how many records were removed since the last call for their time to live, or for their age behind a record that
+// stays, and the offset after the last of them.
 func (x *Index) TakeExpired() (records int64, end record.Offset) {
 	records, end = x.expired, x.expiredEnd
 	x.expired, x.expiredEnd = 0, 0

@@ -186,15 +186,18 @@ func (x *Index) removeFact(b *block, facts *facts, f *fact) {
 
 // remove is the only path by which a record leaves the stream. s is nil if subjects are not counted.
 func (x *Index) remove(b *block, h held, name string, s *subject) {
-	if b.hasLapsed(h.offset) {
+	lapsed := b.hasLapsed(h.offset)
+	if lapsed {
 		b.lapsed.clear(int(h.offset - b.base))
 		x.lapses.count--
 		if s != nil {
 			s.lapsed = false
 		}
-		if !x.evictions.active && h.offset >= x.evictions.end { // else its age has ended, which is an eviction
-			x.noteExpired(h.offset)
-		}
+	}
+	// First shows an eviction, unless an older record stays, such as one that MaxAge spares.
+	evicted := x.evictions.active || lapsed && h.offset < x.evictions.end
+	if evicted && h.offset > x.first || lapsed && !evicted {
+		x.noteExpired(h.offset)
 	}
 	b.live.clear(int(h.offset - b.base))
 	b.count--

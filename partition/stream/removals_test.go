@@ -1,0 +1,164 @@
+package stream
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// downWith returns a copy that has the three records of its origin, and is down. The origin then gets other rules.
+func downWith(rules, ofOrigin config.Stream) (*copyingRun, *world) {
+	s := caughtUp(rules)
+	s.end(s.life)
+	s.pass(2 * tailWait)
+	s.origins["a"].configure(settingsOf(&ofOrigin))
+	return s, s.origins["a"]
+}
+
+// Goal: a copy reports what max_age removes behind a message that never expires, unless it has copied that. Method: two such messages,
+// with delete markers and without, in an origin that runs or is down at that time.
+func TestAgeBehindImmortalIsReported(t *testing.T) {
+	for _, rules := range []config.Stream{sourceOfA, mirrorOfA} {
+		for _, c := range []struct{ marks, runs, copied bool }{{}, {runs: true}, {marks: true}, {true, true, false}, {runs: true, copied: true}} {
+			t.Run(fmt.Sprintf("%t %+v", rules.IsMirror(), c), func(t *testing.T) {
+				ofOrigin := config.Stream{AllowTTL: true, AllowRollup: true}
+				if c.marks {
+					ofOrigin.MarkerTTL = 24 * time.Hour
+				}
+				s, origin := downWith(rules, ofOrigin)
+				origin.produceRecord(proposal("first", "", nats.HeaderTTL, "never").Record, false)
+				origin.produce("a", false)
+				origin.produce("b", false)
+				report := "has removed up to"
+				if c.copied {
+					s.restart()
+					report = ""
+				}
+				s.pass(3 * time.Second)
+				if origin.settings.Limits.MaxAge = time.Hour; c.runs {
+					origin.configure(origin.settings)
+					s.pass(61 * time.Minute)
+				}
+				s.resume()
+				s.reports(t, report)
+			})
+		}
+	}
+}
+
+// Goal: a copy reports what a limit removes from an origin that also replaces messages. Method: the origin restarts while message ids
+// keep the log start behind the stream's.
+func TestEvictionBeforeRestartIsReported(t *testing.T) {
+	s, origin := downWith(sourceOfA, config.Stream{MaxPerSubject: 9, MaxRecords: 1, DuplicateWindow: 24 * time.Hour})
+	for _, key := range []string{"a", "b", "c"} {
+		origin.produceRecord(proposal(key, "", nats.HeaderMsgID, key).Record, false)
+	}
+	s.resume()
+	s.reports(t, "up to 2 messages")
+}
+
+// Goal: a copy reports a schedule that has ended before it was copied. Method: one that fires once.
+func TestUncopiedScheduleIsReported(t *testing.T) {
+	s, origin := downWith(sourceOfA, config.Stream{AllowSchedules: true, AllowRollup: true})
+	got[Published](t, origin, Publish{Records: []Proposal{
+		proposal("job", "v", nats.HeaderSchedule, "@at 2001-01-01T00:00:00Z", nats.HeaderScheduleTarget, "s.out", nats.HeaderRollup, "sub"),
+	}})
+	s.resume()
+	s.reports(t, "up to 1 messages")
+}
+
+// Goal: a copy without a consumer reports what its origin has removed during a time with another retention. Method: a consumer needs
+// the older records, and none needs the new one.
+func TestPastRetentionIsReported(t *testing.T) {
+	s, origin := downWith(sourceOfA, config.Stream{})
+	origin.ask(PutQueue{Name: "q", Config: queue.Config{Filters: []string{"s.k"}}})
+	origin.configure(settingsOf(&config.Stream{Retention: config.RetainInterest}))
+	origin.produce("unwanted", false)
+	s.pass(3 * time.Second)
+	origin.configure(settingsOf(&config.Stream{}))
+	s.resume()
+	s.reports(t, "up to 1 messages")
+}
+
+// Goal: a copy reports an erased message although its deletion never reaches the stream. Method: the log loses it after the check, and
+// the origin restarts or finds that by a read. The control is the whole erasure, which counts once.
+func TestInterruptedErasureIsReported(t *testing.T) {
+	for _, then := range []string{"restart", "read", "delete"} {
+		t.Run(then, func(t *testing.T) {
+			s, origin := downWith(sourceOfA, config.Stream{})
+			origin.produce("erased", false)
+			origin.produce("k", false)
+			s.pass(time.Second)
+			got[Done](t, origin, CheckRemove{Offset: 3})
+			switch origin.log[3].compacted = true; then {
+			case "restart":
+				origin.restart()
+			case "delete":
+				origin.ask(Remove{Offset: 3, Erase: true})
+			}
+			s.restart()
+			s.pass(3 * time.Second)
+			s.reports(t, "up to 1 messages")
+		})
+	}
+}
+
+// Goal: a deleted message counts once. Method: a full stream waits just before it, restarts or not, and gets room.
+func TestDeletionCountsOnce(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		rules := config.Stream{MaxRecords: 1, DiscardNew: true, Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}
+		s := newCopyingRun(1, &rules)
+		origin := s.origins["a"]
+		origin.configure(settingsOf(&config.Stream{Retention: config.RetainWork}))
+		origin.ask(PutQueue{Name: "q"})
+		for range 4 {
+			origin.produce("k", false)
+		}
+		s.pass(3 * time.Second)
+		origin.ask(Remove{Offset: 2})
+		s.pass(3 * tailWait)
+		s.reports(t, "up to 1 messages")
+		if restarts {
+			s.restart()
+			s.pass(3 * tailWait)
+		}
+		roomy := rules
+		roomy.MaxRecords = 0
+		s.configure(settingsOf(&roomy))
+		s.pass(3 * tailWait)
+		same(t, "records", len(s.log), 3)
+		s.reports(t, "up to 1 messages")
+	}
+}
+
+// Goal: a source that gets a consumer skips only what it has copied, and misses no removal meanwhile. Method: a source of subject k, which
+// has copied one of three, and a default consumer with that filter or none; another destination; a deletion before the change.
+func TestNewConsumerContinues(t *testing.T) {
+	renames := []config.Mapping{{Source: "s.k", Destination: "s.x"}}
+	for name, c := range map[string]struct {
+		filters    []string
+		transforms []config.Mapping
+		removal    any
+		records    int
+		report     string
+	}{
+		"same":        {[]string{"s.k"}, nil, Describe{}, 3, ""},
+		"wider":       {nil, nil, Describe{}, 6, "may be copied twice"},
+		"transformed": {[]string{"s.k"}, renames, Describe{}, 4, "may be copied twice"},
+		"deleted":     {[]string{"s.k"}, nil, Remove{Offset: 4}, 2, "up to 1 messages"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, origin := lagging(config.Stream{}, false)
+			origin.ask(c.removal)
+			origin.ask(PutQueue{Name: "new", Config: queue.Config{Filters: c.filters}})
+			s.settings = settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "new", Transforms: c.transforms}}})
+			s.resume()
+			same(t, "records", len(s.log), c.records)
+			s.reports(t, c.report)
+		})
+	}
+}
