@@ -108,7 +108,7 @@ func LastKnown(stored map[string]connect.Position, topics []Topic, now time.Time
 }
 
 func (c Checkpoint) progress(topic string, now time.Time) TopicProgress {
-	p := TopicProgress{Name: topic, Partitions: 1, State: StateWaiting, Missed: c.Missed}
+	p := TopicProgress{Name: topic, Partitions: 1, State: StateWaiting, Missed: c.Missed, MayLack: c.Drops.AtMost}
 	if c.Stop != (Stop{}) {
 		p.State, p.Reason = StateStopped, c.Stop.Reason
 	}
@@ -140,6 +140,7 @@ func (p *TopicProgress) Include(o TopicProgress) {
 	p.CopiedRecords += o.CopiedRecords
 	p.CopiedBytes += o.CopiedBytes
 	p.Missed += o.Missed
+	p.MayLack += o.MayLack
 	p.BeyondCut += o.BeyondCut
 	p.Shifted = p.Shifted || o.Shifted
 }

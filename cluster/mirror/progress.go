@@ -67,4 +67,5 @@ type TopicProgress struct {
 	Shifted   bool  `json:"shifted,omitempty"`    // reversed records have other offsets there, and groups are translated
 	// GroupsBehind counts the committed offsets of a reversed topic, one for each group and partition, that are not copied back yet.
 	GroupsBehind int64 `json:"groups_behind,omitempty"`
+	MayLack      int64 `json:"may_lack,omitempty"` // Drops.AtMost of a stream of NATS
 }

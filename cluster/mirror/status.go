@@ -71,6 +71,7 @@ type TopicStatus struct {
 	State  State  `json:"state"`
 	Reason string `json:"reason,omitempty"` // why it is stopped or waiting
 	Figures
+	MayLack int64 `json:"may_lack,omitempty"` // see TopicProgress; the promotion ends it
 
 	// Only a promoted topic has these. They are those of its Promotion.
 	Promoted time.Time `json:"promoted,omitzero"`

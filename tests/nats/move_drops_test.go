@@ -88,8 +88,31 @@ func reportsDrops(m *move, retention jetstream.RetentionPolicy) {
 }
 
 func dropped(stream, count, cause string) string {
-	return fmt.Sprintf("stream %s may lack up to %s that no consumer had acknowledged: the source removed them before the copy, perhaps by %s",
+	return fmt.Sprintf("stream %s may lack up to %s that left the source before they were copied, perhaps unacknowledged and by %s",
 		stream, count, cause)
+}
+
+// Goal: the warning and the table count what was never copied, and the warning says so. Method: five copied messages fill a work queue,
+// and five or six more push them out during a pause.
+func TestMoveCountsOnlyUncopiedDrops(t *testing.T) {
+	m := newMove(t, 1)
+	for _, name := range []string{"five", "six"} {
+		m.there.newStream(jetstream.StreamConfig{Name: name, Retention: jetstream.WorkQueuePolicy, MaxMsgs: 5})
+		m.there.durable(name, jetstream.ConsumerConfig{Durable: "c"})
+		m.there.sendMany(name+".a", 5)
+	}
+	m.says(0, m.add(""))
+	m.says(0, "mirror status old --wait 2m")
+	m.pause()
+	m.there.sendMany("five.a", 5)
+	m.there.sendMany("six.a", 6)
+	m.says(0, "mirror resume old")
+	m.awaitStatus(dropped("six", "1 message", "max_msgs"), "after the copy is removed here too, and is not counted", "2 following")
+	if out := m.says(0, "mirror status old", "may lack 1 message"); strings.Count(out, "may lack") != 2 {
+		t.Error(out)
+	}
+	m.pause()
+	m.says(0, "mirror status old", "may lack 1 message")
 }
 
 // Goal: the promotion reports drops that no refresh has found. Method: a mirror that refreshes only at its start, and a purge of messages

@@ -101,6 +101,7 @@ func (f *follower) run(ctx context.Context) {
 func (f *follower) publish(err error) {
 	s := f.now
 	s.Name, s.Partitions, s.Missed, s.drops = f.name, 1, f.checkpoint.Missed, f.checkpoint.Drops
+	s.MayLack = s.drops.AtMost
 	_, isStop := errors.AsType[stop](err)
 	switch {
 	case err == nil:

@@ -54,8 +54,9 @@ func LossWarnings(stored map[string]connect.Position, topics []mirror.Topic) (wa
 
 // DropWarning says what the copy of a stream may lack.
 func DropWarning(stream string, d mirror.Drops) string {
-	return fmt.Sprintf("stream %s may lack up to %s that no consumer had acknowledged: the source removed them before the copy, perhaps by "+
-		"%s, and does not say which; only their publishers can send them again", stream, count(d.AtMost, "message"), d.Cause)
+	return fmt.Sprintf("stream %s may lack up to %s that left the source before they were copied, perhaps unacknowledged and by %s; "+
+		"what it has dropped after the copy is removed here too, and is not counted; only the publishers can send either again",
+		stream, count(d.AtMost, "message"), d.Cause)
 }
 
 func (l Losses) warnings(topic string) (all []string) {

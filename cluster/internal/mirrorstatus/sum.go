@@ -181,6 +181,7 @@ func (in *Input) measure(t *topic, is mirror.Topic, rows []mirror.TopicProgress,
 		return row.State == mirror.StatePromoted || forward && is.Promotion != nil || row.State == mirror.StateReversed && is.Promotion == nil
 	})
 	sum, stale := join(rows, in.Now)
+	t.MayLack = max(sum.MayLack, stored.MayLack)
 	t.State, t.Reason, t.Partitions = sum.State, sum.Reason, cmp.Or(is.Partitions, sum.Partitions)
 	t.OffsetsPerSecond, t.BytesPerSecond = sum.OffsetsPerSecond, sum.BytesPerSecond
 	if missing := t.Partitions - sum.Partitions; missing > 0 || len(rows) == 0 {
@@ -223,6 +224,7 @@ func join(rows []mirror.TopicProgress, now time.Time) (sum mirror.TopicProgress,
 		}
 		sum.Partitions, sum.Offsets, sum.LagRecords = sum.Partitions+row.Partitions, sum.Offsets+row.Offsets, sum.LagRecords+row.LagRecords
 		sum.OffsetsPerSecond, sum.BytesPerSecond = sum.OffsetsPerSecond+row.OffsetsPerSecond, sum.BytesPerSecond+row.BytesPerSecond
+		sum.MayLack += row.MayLack
 		sum.Missed, sum.LagMs, stale = sum.Missed+row.Missed, max(sum.LagMs, row.LagMs), stale || isStale(row, now)
 	}
 	if sum.State == mirror.StateFollowing && sum.Checked.IsZero() {

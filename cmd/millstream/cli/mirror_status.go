@@ -228,7 +228,7 @@ func (s *shell) printMirror(m mirror.Status, all bool, now time.Time) error {
 func byGravity(a, b mirror.TopicStatus) int {
 	lag := func(t mirror.TopicStatus) int64 { return *cmp.Or(t.LagRecords, new(int64)) }
 	return cmp.Or(cmp.Compare(slices.Index(mirror.ByGravity, a.State), slices.Index(mirror.ByGravity, b.State)),
-		cmp.Compare(b.Missed+b.BeyondCut, a.Missed+a.BeyondCut), cmp.Compare(lag(b), lag(a)))
+		cmp.Compare(b.Missed+b.MayLack+b.BeyondCut, a.Missed+a.MayLack+a.BeyondCut), cmp.Compare(lag(b), lag(a)))
 }
 
 // mirrorFacts returns labels and texts. An empty text is not shown.
@@ -307,6 +307,7 @@ func mirrorTopicNote(t mirror.TopicStatus) string {
 	why, _, _ := strings.Cut(oneLine(t.Reason), "; ")
 	note(why != "", fmt.Sprintf("%.80s", why))
 	note(t.Missed > 0, count(t.Missed, "offset")+" missed")
+	note(t.MayLack > 0, "may lack "+count(t.MayLack, "message"))
 	note(t.BeyondCut > 0, count(t.BeyondCut, "offset")+" beyond the cut")
 	note(t.GroupsBehind > 0, count(t.GroupsBehind, "committed offset")+" not copied back")
 	note(t.Forced, "forced")
