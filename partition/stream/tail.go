@@ -248,14 +248,10 @@ func (c *Core) skipMissed(t *tail) {
 
 // missedBefore returns the start of the stream, but leaves out records of which it is known that newer ones have replaced them.
 func (c *Core) missedBefore() record.Offset {
-	l, end := &c.settings.Limits, c.index.EvictedEnd()
-	if l.MaxPerSubject == 0 {
+	if c.settings.Limits.MaxPerSubject == 0 {
 		return c.index.First()
 	}
-	if c.ownsLog() || l.MaxRecords > 0 || l.MaxBytes > 0 || l.MaxAge > 0 { // the log start may not show what earlier incarnations have evicted
-		end = max(end, c.index.LoadedFirst())
-	}
-	return min(end, c.index.First())
+	return min(max(c.index.EvictedEnd(), c.index.LoadedFirst()), c.index.First())
 }
 
 func (c *Core) gapsFrom(o record.Offset) int64 {
