@@ -181,7 +181,8 @@ func TestMaskPatternOnEncodedBytes(t *testing.T) {
 
 // Goal: a pattern that matches the encoded text masks it, whatever its bytes are.
 func TestMaskPatternOnEncodedText(t *testing.T) {
-	v, types := headerAfter(t, "MaskPattern ; regex=.+ ; replacement=-", `{"h":"ff10ab","b":"YUBiLm9yZw=="}`, change.HeaderTypes, `{"b":"bytes","h":"hex"}`)
+	const row = `{"h":"ff10ab","b":"YUBiLm9yZw=="}`
+	v, types := headerAfter(t, "MaskPattern ; regex=.+ ; replacement=-", row, change.HeaderTypes, `{"b":"bytes","h":"hex"}`)
 	if got := string(data.AppendJSON(nil, v)); got != `{"h":"-","b":"-"}` || types != "" {
 		t.Errorf("got %s with %s", got, types)
 	}
