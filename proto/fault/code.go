@@ -23,86 +23,86 @@ const (
 const (
 	None                         Code = iota // no error
 	Unknown                                  // an unexpected failure, or an error that this build does not know
-	OffsetOutOfRange                         // the offset is before the start of the partition, or after its end
-	CorruptRecord                            // a batch fails its checksum, or is malformed
+	OffsetOutOfRange                         // the offset is outside of the partition or has no record, or the group has no position
+	CorruptRecord                            // a batch, or other stored data, fails its checksum or is malformed
 	UnknownTopicOrPartition                  // the topic or partition does not exist, or this node does not know it yet
-	LeaderNotAvailable                       // the partition has no leader at present
+	LeaderNotAvailable                       // the partition has no leader, its node is starting, or its topic is being restored or promoted
 	NotLeader                                // this node does not lead the partition
 	RequestTimedOut                          // the time ran out; the request may still take effect
-	RecordTooLarge                           // a record or batch is above the size limit
-	CoordinatorLoadInProgress                // the coordinator is still loading its groups or transactions
-	CoordinatorNotAvailable                  // the group or transactional id has no coordinator at present
+	RecordTooLarge                           // a record, batch, row, state or message is above its size limit
+	CoordinatorLoadInProgress                // the coordinator is still loading, or the group is being rebalanced, changed or deleted
+	CoordinatorNotAvailable                  // the coordinator of the group or transactional id is missing, overloaded, or cannot store
 	NotCoordinator                           // another node coordinates the group or transactional id
 	InvalidTopic                             // the topic's name is invalid, or the topic does not allow the operation
 	RecordListTooLarge                       // the request, or its batches for one partition, are too large
-	NotEnoughReplicas                        // too few replicas are in sync to accept the write
+	NotEnoughReplicas                        // replicas, transaction coordinator or schema registry unavailable; Kafka's retry fallback
 	InvalidRequiredAcks                      // acks is not 0, 1 or -1
-	IllegalGeneration                        // the group has rebalanced since the member joined; it must join again
-	UnknownMember                            // the group does not have that member; it must join again
+	IllegalGeneration                        // the group has rebalanced, or the task has moved; the member must join again
+	UnknownMember                            // the group does not have that member, which must join again; or the cluster has no such node
 	UnsupportedVersion                       // the request's version or feature is not supported, or not by all nodes yet
-	TopicAlreadyExists                       // a topic has that name already
+	TopicAlreadyExists                       // a topic or a connector has that name already, or an earlier one has left its data
 	InvalidPartitions                        // the number of partitions is invalid
 	InvalidReplicationFactor                 // the replication factor is invalid, or there are too few nodes for it
-	InvalidReplicaAssignment                 // the list of nodes for a partition's replicas is invalid
+	InvalidReplicaAssignment                 // the nodes for a partition's replicas are invalid, or cannot take or give up a replica
 	InvalidConfig                            // a setting is unknown, has an invalid value, or contradicts another
-	NotController                            // this node is not the controller
+	NotController                            // this node is not the controller, or the controller or the metadata has just changed
 	InvalidRequest                           // the request is malformed or contradictory; the message says how
-	UnsupportedFormat                        // the batch has a record format that is not supported
+	UnsupportedFormat                        // the batch, or a stream's index, has a format that is not supported
 	PolicyViolation                          // a limit or a rule of the cluster forbids it; the message says which
 	OutOfOrderSequence                       // an idempotent producer has skipped a sequence number
 	DuplicateSequence                        // an idempotent producer has written these sequence numbers before
 	InvalidProducerEpoch                     // the producer's epoch is outdated
 	InvalidTransactionState                  // the transaction's state does not allow the operation
-	StorageError                             // a disk has failed, or stored data is damaged or cannot be read
-	UnknownProducer                          // the partition has no state for this idempotent producer
+	StorageError                             // a disk or the object store has failed, or stored data is damaged or cannot be read
+	UnknownProducer                          // the partition has no state for this producer, or has deleted records of its open transaction
 	FencedLeaderEpoch                        // the request's leader epoch is older than the node's
 	UnknownLeaderEpoch                       // the request's leader epoch is newer than the node's
 	UnsupportedCompression                   // the compression is unknown, or too new for the request's version
 	OffsetNotAvailable                       // the offset cannot be given or read yet, as after an election or until a repair
-	ProducerFenced                           // a newer producer has the same transactional id
-	InvalidRecord                            // a record fails validation, such as one without a key in a compacted topic
+	ProducerFenced                           // a newer producer with its transactional id, an abort or a promotion has fenced the producer
+	InvalidRecord                            // a record fails validation or cannot be encoded or decoded; the message says why
 	UnknownTopicID                           // no topic has that id
 	InconsistentTopicID                      // the topic has another id than the request expects
 	InvalidTimestamp                         // a record's timestamp is outside the topic's bounds
-	ThrottlingQuotaExceeded                  // a quota is used up, or too much work is waiting; slow down
+	ThrottlingQuotaExceeded                  // a quota or the node's memory is used up, or too much work is waiting; slow down
 	DiskFull                                 // the node has no disk space for the write
-	Closing                                  // the node is shutting down
+	Closing                                  // the node is shutting down, or the client, consumer or application is closed
 	OffsetMetadataTooLarge                   // the metadata of a committed offset is too large
 	InconsistentGroupProtocol                // the member's protocol or assignors do not fit those of the group
 	InvalidGroupID                           // the group id is invalid
 	InvalidSessionTimeout                    // the session timeout is outside the allowed range
-	RebalanceInProgress                      // the group is rebalancing; the member must join again
-	NonEmptyGroup                            // the operation needs a group without members
-	GroupIDNotFound                          // the group does not exist
+	RebalanceInProgress                      // the group is rebalancing, the connector is being deleted, or the application is being reset
+	NonEmptyGroup                            // the operation needs a group without members, or an application or job that does not run
+	GroupIDNotFound                          // the group does not exist, has no offsets, or is of another type
 	MemberIDRequired                         // the member must join again with the id in the response
 	GroupMaxSizeReached                      // the group, or all groups together, have no room for the member
-	FencedInstanceID                         // a newer member has the same group instance id
+	FencedInstanceID                         // a newer member has the group instance id; or a data directory is rejected or half restored
 	GroupSubscribedToTopic                   // the offsets cannot be deleted while the group consumes the topic
-	Unreachable                              // made by a client: the connection broke or could not be made
-	UnknownApp                               // no application has that name
+	Unreachable                              // a connection to a node, from a client or another node, broke or could not be made
+	UnknownApp                               // no application or job has that name, or it does not run where it was asked for
 	UnknownStore                             // the application has no state store of that name
-	TaskNotRunning                           // the task that has the rows is starting, restoring, or has ended
+	TaskNotRunning                           // the task of an application, query or connector is starting, restoring or moving, or has ended
 	TransactionalIDRefused                   // the transactional id cannot be used for this request
 	InvalidProducerIDMapping                 // the producer id does not belong to the transactional id, which may have expired
 	InvalidTransactionTimeout                // the transaction timeout is not positive, or above the node's maximum
-	ConcurrentTransactions                   // the producer's previous transaction is still completing
+	ConcurrentTransactions                   // the producer's previous transaction is still open or completing
 	TransactionCoordinatorFenced             // a newer coordinator has taken the transaction over
 	OperationNotAttempted                    // this part was not tried, because another part of the request failed
 	UnstableOffsetCommit                     // an open transaction has committed an offset for the partition
 	TransactionalIDNotFound                  // the transactional id is not known
 	TransactionAbortable                     // the transaction must be aborted; the producer can then begin another
-	ConditionFailed                          // the end of the log, or a definition, is not as the request expects; nothing was changed
-	RecordNotFound                           // the stream has no such record, or no longer
+	ConditionFailed                          // a log's end, a revision or a definition is not as expected, or a backup is running
+	RecordNotFound                           // the stream or topic has no such record, or the bucket no such key or object
 	UnknownQueue                             // the topic has no queue of that name
 	QueueAlreadyExists                       // a queue of that name exists with other settings
-	SubjectsOverlap                          // another stream takes some of the subjects
+	SubjectsOverlap                          // another stream takes some of the subjects, or two would republish to each other
 	TopicDenied                              // no ACL allows it on the topic, whether that exists or not
 	GroupDenied                              // no ACL allows it on the group
 	ClusterDenied                            // no ACL allows it on the cluster
 	TransactionalIDDenied                    // no ACL allows it on the transactional id
 	SubjectDenied                            // no ACL allows it on the NATS subject
 	AuthenticationFailed                     // the credentials are missing, wrong or expired
-	LoginUnavailable                         // the credentials cannot be checked at present
+	LoginUnavailable                         // the credentials cannot be checked at present, have just expired, or the listener is full
 	UnsupportedSASLMechanism                 // the node does not offer that SASL mechanism
 	IllegalSASLState                         // a SASL request came out of order
 	ResourceNotFound                         // the user, connector, backup or other named thing does not exist
@@ -113,14 +113,14 @@ const (
 	UnsupportedAssignor                      // the coordinator has no assignor of that name
 	StaleMemberEpoch                         // the member's epoch is outdated; its next heartbeat returns the current one
 	InvalidRegularExpression                 // the subscription's pattern is invalid or too large
-	InvalidRecordState                       // the acknowledged record is not held by this member; its lock may have expired
+	InvalidRecordState                       // the member does not hold the record, whose lock may have expired, or may not renew the lock
 	ShareSessionNotFound                     // the share session does not exist; the client must open another
 	InvalidShareSessionEpoch                 // the request's share session epoch is not the next one
 	ShareSessionLimitReached                 // the node has no room for another share session
-	UnknownActorType                         // the application has no virtual actors of that type
+	UnknownActorType                         // the application has no virtual actors of that type, or the sender has not declared it
 	ActorFailed                              // the actor's handler rejected the call, or failed
-	RequestIDReused                          // an earlier request with that id had another message
-	AppNotRunning                            // the application exists, but is stopped, paused or without a worker
+	RequestIDReused                          // an earlier request with that id had another message, method or command
+	AppNotRunning                            // the application exists, but is stopped, paused, restarting or without a worker
 	TooManyCalls                             // too many calls of actors are waiting
 	WorkerReplaced                           // another version of the application has taken over
 	codeCount                                // no code, but their number
