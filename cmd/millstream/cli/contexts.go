@@ -168,7 +168,8 @@ func (s *shell) address(option string, d door) (string, error) {
 		return option, d.check(option)
 	}
 	if v := s.env(d.variable); v != "" && s.context == "" {
-		// The variable of the HTTP listener is also the node's setting. No certificate has its address for all interfaces.
+		// The variable of any door may name all interfaces, as that of HTTP does where it is the node's setting too. No certificate
+		// has that address.
 		if host, port, err := net.SplitHostPort(v); err == nil && net.ParseIP(host).IsUnspecified() {
 			return net.JoinHostPort("127.0.0.1", port), nil
 		}
