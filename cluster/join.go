@@ -58,7 +58,7 @@ func (m *Member) settle(ctx context.Context) error {
 }
 
 // WouldFound reports whether a node with this configuration would found a cluster, and starts none. A new node with Join waits for the
-// other nodes as in Start, and tells progress why. Errors: ctx has ended; the link, its secret or the data directory cannot be used.
+// others, and tells progress why. Errors: fault.DuplicateResource if the node is not new; ctx; the link or the directory cannot be used.
 //
 // Unstable: it is for `millstream backup restore --if-new`.
 func WouldFound(ctx context.Context, c Config, progress func(string)) (bool, error) {

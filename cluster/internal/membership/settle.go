@@ -90,12 +90,13 @@ func Settle(ctx context.Context, o Options) (Standing, error) {
 // WouldFound waits as Settle does, and reports whether the node of a data directory would then found a cluster. It writes nothing,
 // and opens the Directory of the Options itself. A restore that takes the place of the founding thus has the invariant of package
 // founding: it never makes a second cluster. An interrupted restore has passed this check, and gets true again.
+// Error: fault.DuplicateResource for the directory of a node.
 func WouldFound(ctx context.Context, path string, o Options) (bool, error) {
 	if checkNotRestoring(path) != nil {
 		return true, nil
 	}
 	if _, err := CheckRestorable(path); fault.CodeOf(err) == fault.InvalidRequest {
-		return false, nil // it is the directory of a node
+		return false, fault.New(fault.DuplicateResource, "%s holds the data of a node", path)
 	}
 	join, err := listOf(o.Join)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/cluster/internal/membership"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -314,8 +315,8 @@ func TestWouldFound(t *testing.T) {
 		t.Error("an interrupted restore would not resume")
 	}
 	check(t, membership.EndRestore(all[0].path, membership.Identity{Cluster: "restored", Member: 1, Metadata: 1}, nil))
-	if <-ask(all[0], all[0].path) {
-		t.Error("a node with data would found")
+	if founds, err := membership.WouldFound(t.Context(), all[0].path, all[0].o); founds || fault.CodeOf(err) != fault.DuplicateResource {
+		t.Errorf("a node with data: %v, %v", founds, err)
 	}
 	all[0].start(t.Context())
 	all[0].settled()

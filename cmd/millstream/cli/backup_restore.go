@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
-	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/gateway/http/backups"
 )
@@ -19,7 +19,8 @@ func (s *shell) backupRestoreCommand() *urfave.Command {
 		Name: "restore", ArgsUsage: "URL", Usage: "found a new cluster from a backup, or restore one topic into a running cluster",
 		Description: "With --data it writes the data directory of one node; start the node on it afterwards. For several nodes, run it\n" +
 			"on each with --nodes and --node. With --topic the nodes of a running cluster restore that topic.\n" +
-			"An interrupted restore resumes if it gets the same backup and options. The exit code is 7 if records are lost.",
+			"An interrupted restore resumes if it gets the same backup and options. The exit code is 7 if records are lost.\n" +
+			"With --if-new it is 0 then, and a repeated command prints the report again. It fails for a node that had other data before.",
 		Action: s.backupRestore,
 		Flags: slices.Concat([]urfave.Flag{
 			backupIDFlag(),
@@ -51,7 +52,10 @@ func (s *shell) backupRestore(c *urfave.Context) error {
 	ofCluster := slices.ContainsFunc([]string{"data", "if-new", "nodes", "node", "cluster-id", "object-store-url", "exclude"}, c.IsSet)
 	switch {
 	case c.IsSet("data") && !c.IsSet("topic") && !c.IsSet("as") && !c.IsSet("groups"):
-		return s.restoreNode(c, source)
+		if c.Bool("if-new") {
+			return s.restoreIfNew(c, source)
+		}
+		return s.restoreNode(c, source, nil)
 	case c.IsSet("topic") && !ofCluster:
 		o := backup.TopicOptions{Source: source, URL: url, Topic: c.String("topic"), As: c.String("as"), Groups: c.Bool("groups")}
 		return s.restoreTopic(c, o)
@@ -69,42 +73,12 @@ func (s *shell) restoreTopic(c *urfave.Context, o backup.TopicOptions) error {
 	if err != nil {
 		return err
 	}
-	s.sayRestored("topic "+cmp.Or(o.As, o.Topic), *last.Restored)
+	fmt.Fprint(s.Stdout, restoreReport("topic "+cmp.Or(o.As, o.Topic), *last.Restored))
 	return exitOfRestore(*last.Restored)
 }
 
-// wouldFound is --if-new. It reads the node's settings as server does, so that it asks the same nodes with the same secret.
-func (s *shell) wouldFound(c *urfave.Context) (bool, error) {
-	if slices.ContainsFunc([]string{"nodes", "node", "cluster-id"}, c.IsSet) {
-		return false, usage("--if-new takes none of --nodes, --node and --cluster-id").
-			because("the founding node restores everything, and the others join it").hint("set MILLSTREAM_JOIN as for the node")
-	}
-	all, err := s.loadSettings(c)
-	if err != nil {
-		return false, err
-	}
-	config, err := typed(all)
-	if err != nil {
-		return false, err
-	}
-	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
-	defer cancel()
-	founds, err := cluster.WouldFound(ctx, config.member, func(why string) { s.notef("%s", printable(why)) })
-	if err != nil {
-		return false, backupFailed(c, "the node is not restored", err)
-	}
-	if !founds {
-		fmt.Fprintln(s.Stdout, "nothing is restored here: the cluster of this node exists")
-	}
-	return founds, nil
-}
-
-func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
-	if c.Bool("if-new") {
-		if founds, err := s.wouldFound(c); !founds {
-			return err
-		}
-	}
+// restoreNode calls keep, unless it is nil, with the report: once before any log is written, and again at the end.
+func (s *shell) restoreNode(c *urfave.Context, source backup.Source, keep func(report string) error) error {
 	store, err := s.backupStore(c)
 	if err != nil {
 		return err
@@ -114,7 +88,13 @@ func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
 		ObjectStoreURL: cmp.Or(c.String("object-store-url"), s.env(setting{key: objectStoreKey}.env())), Progress: s.backupProgress(),
 		Exclude: c.StringSlice("exclude"),
 	}
+	report := func(r backup.Restored) string {
+		return restoreReport(fmt.Sprintf("node %d of cluster %s", max(o.Node, 1), r.ClusterID), r)
+	}
 	o.Planned = func(r backup.Restored) {
+		if keep != nil {
+			_ = keep(report(r)) // for a process that is killed just after the restore; the call at the end tells of a failure
+		}
 		if o.ID == "" {
 			s.notef("restoring the newest backup; after an interruption, resume with --id %s", printable(r.Backup.ID))
 		}
@@ -128,9 +108,9 @@ func (s *shell) restoreNode(c *urfave.Context, source backup.Source) error {
 	if err != nil {
 		return backupFailed(c, "the node is not restored", err)
 	}
-	s.sayRestored(fmt.Sprintf("node %d of cluster %s", max(o.Node, 1), r.ClusterID), r)
-	if c.Bool("if-new") { // the node has its settings, and starts next
-		return exitOfRestore(r)
+	fmt.Fprint(s.Stdout, report(r))
+	if keep != nil { // the node has its settings and starts next, also without the records that --allow-partial has given up
+		return keep(report(r))
 	}
 	start := "millstream server --data " + o.DataDir
 	if len(o.Nodes) > 0 {
@@ -157,16 +137,17 @@ func exitOfRestore(r backup.Restored) error {
 	return nil
 }
 
-func (s *shell) sayRestored(what string, r backup.Restored) {
+func restoreReport(what string, r backup.Restored) string {
 	if len(r.Missing) > 0 {
 		what += " in part,"
 	}
-	fmt.Fprintf(s.Stdout, "restored %s as of %s, from backup %s\n",
-		printable(what), r.Backup.Time.Format(time.RFC3339), printable(r.Backup.ID))
+	var text strings.Builder
+	fmt.Fprintf(&text, "restored %s as of %s, from backup %s\n", printable(what), r.Backup.Time.Format(time.RFC3339), printable(r.Backup.ID))
 	for _, m := range r.Missing {
-		fmt.Fprintln(s.Stdout, "missing:", printable(m.String()))
+		fmt.Fprintln(&text, "missing:", printable(m.String()))
 	}
 	for _, note := range r.Notes {
-		fmt.Fprintln(s.Stdout, "note:", printable(note))
+		fmt.Fprintln(&text, "note:", printable(note))
 	}
+	return text.String()
 }

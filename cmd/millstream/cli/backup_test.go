@@ -93,11 +93,11 @@ func TestTopicExcludedFromBackup(t *testing.T) {
 	commandLine(t, "", nil, "backup", "restore", dir, "--data", t.TempDir()).says(t, "an earlier backup with --id")
 }
 
-// Goal: --if-new restores into a new directory, and leaves that of a node alone, so that it can precede every start. Method: a node
-// without others; the tests of package membership have those with.
+// Goal: --if-new restores into a new directory and then leaves it alone, so that it can precede every start. It fails for a node with
+// other data. Method: a node without others; the tests of package membership have those with.
 func TestRestoreIfNew(t *testing.T) {
-	location, data := t.TempDir(), t.TempDir()
-	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Backup: backup.Config{URL: location}})
+	location, original, data := t.TempDir(), t.TempDir(), t.TempDir()
+	m := clustertest.Start(t, cluster.Config{DataDir: original, HTTP: "127.0.0.1:0", Backup: backup.Config{URL: location}})
 	// This is the variable of a node that listens on all addresses, as in a pod.
 	everywhere := "MILLSTREAM_HTTP_LISTEN=" + strings.Replace(m.HTTPAddr(), "127.0.0.1", "0.0.0.0", 1)
 	s := &shell{Process: Process{Environ: []string{everywhere}}}
@@ -108,11 +108,41 @@ func TestRestoreIfNew(t *testing.T) {
 	restore := func(options ...string) outcome {
 		return commandLine(t, "", nil, append([]string{"backup", "restore", location, "--if-new"}, options...)...)
 	}
-	for _, want := range []string{"restored node 1", "nothing is restored"} {
-		if printed := restore("--data", data).must(t, exitOK).stdout; !strings.Contains(printed, want) {
+	for _, want := range []string{"^restored node 1", "^the node keeps its data.*\nrestored node 1"} {
+		if printed := restore("--data", data).must(t, exitOK).stdout; !regexp.MustCompile(want).MatchString(printed) {
 			t.Errorf("want %q: %s", want, printed)
 		}
 	}
+	restore("--data", data, "--id", "other").must(t, exitFailure).says(t, "began with another restore", "empty directories")
+	restore("--data", data, "--exclude", "logs").must(t, exitFailure).says(t, "began with another restore")
+	restore("--data", original).must(t, exitFailure).says(t, "did not begin with a restore")
 	restore("--data", data, "--nodes", "a:7080").must(t, exitUsage).says(t, "the others join it")
 	restore("--topic", "orders").must(t, exitUsage).says(t, "--data")
+}
+
+// Goal: after a restore that has lost records, --if-new lets the node start, and names the loss before every start. Without it the exit
+// code tells. Method: delete the records of a backup.
+func TestRestoreIfNewRepeatsLosses(t *testing.T) {
+	location, data := t.TempDir(), t.TempDir()
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Backup: backup.Config{URL: location}})
+	if _, err := m.Client().CreateTopic(t.Context(), client.NewTopic{Name: "logs", Partitions: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Client().Produce(t.Context(), client.Record{Topic: "logs"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Backup(t.Context(), backup.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.RemoveAll(filepath.Join(location, "data")); err != nil {
+		t.Fatal(err)
+	}
+	restore := []string{"backup", "restore", location, "--allow-partial", "--data"}
+	commandLine(t, "", nil, append(restore, t.TempDir())...).must(t, exitPartial)
+	for range 2 {
+		printed := commandLine(t, "", nil, append(restore, data, "--if-new")...).must(t, exitOK).stdout
+		if !strings.Contains(printed, "missing: logs/0") {
+			t.Error(printed)
+		}
+	}
 }
