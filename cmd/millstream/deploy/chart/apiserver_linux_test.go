@@ -226,7 +226,8 @@ func TestRestoreNeedsANewRelease(t *testing.T) {
 	}
 	a := startAPIServer(t)
 	run := func(verb, release, id string) string {
-		out, _ := helm(t, a.kubeconfig, "restore: {url: 's3://a', id: "+id+"}", verb, release, chart).CombinedOutput() // it tells the result
+		values := "{restore: {url: 's3://a', id: " + id + "}, upgrade: {allowUnready: true}}" // no pod exists
+		out, _ := helm(t, a.kubeconfig, values, verb, release, chart).CombinedOutput()        // it tells the result
 		return string(out)
 	}
 	for name, labels := range map[string]object{"data-left-1": {"app.kubernetes.io/instance": "left"}, "data-new-0": {}} {
@@ -243,4 +244,33 @@ func TestRestoreNeedsANewRelease(t *testing.T) {
 	a.must(http.MethodPatch, sets+"new/status", object{"status": object{"replicas": 3, "readyReplicas": 3}})
 	has(t, run("upgrade", "new", "b"), "STATUS: deployed")
 	has(t, run("upgrade", "new", "c"), "nothing would be restored")
+}
+
+// Goal: an upgrade fails if its rolling update would stop a pod while another is down, unless it is declared the repair. Method: be the
+// kubelet, and report pods as ready or not.
+func TestUpgradeNeedsReadyPods(t *testing.T) {
+	if !apart(t, nil) {
+		return
+	}
+	a := startAPIServer(t)
+	succeed(t, helm(t, a.kubeconfig, "", "install", "log", chart))
+	for i := range 3 {
+		check(t, a.createPod(fmt.Sprint("log-", i), a.read(sets+"log")))
+	}
+	for _, c := range []struct{ ready, values, says string }{
+		{"True True True", "", "STATUS: deployed"},
+		{"False True True", "", "log-0 is not ready"},
+		{"True False True", "nodes: 4", "log-1 is not ready"},
+		{"False True True", "upgrade: {allowUnready: true}", "STATUS: deployed"},
+		{"True True False", "", "STATUS: deployed"}, // the update begins with that pod
+		{"False False False", "", "STATUS: deployed"},
+	} {
+		for i, ready := range strings.Fields(c.ready) {
+			status := object{"conditions": []object{{"type": "Ready", "status": ready}}}
+			a.must(http.MethodPatch, fmt.Sprint(core, "/pods/log-", i, "/status"), object{"status": status})
+		}
+		a.must(http.MethodPatch, sets+"log/status", object{"status": object{"replicas": 3, "readyReplicas": strings.Count(c.ready, "True")}})
+		out, _ := helm(t, a.kubeconfig, c.values, "upgrade", "log", chart).CombinedOutput() // it tells the result
+		has(t, string(out), c.says)
+	}
 }

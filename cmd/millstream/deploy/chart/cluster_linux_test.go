@@ -96,6 +96,19 @@ func TestScale(t *testing.T) {
 	has(t, k.exec("log-2", "", "consume lines -o start --exit-at-end"), "hello")
 }
 
+// Goal: a pod that is added to a single node behind Helm's back founds no second cluster, and joins once the value nodes is raised.
+// Method: start the second pod from the template of one node.
+func TestScaleFromOne(t *testing.T) {
+	if !apart(t, thisImage(t)) {
+		return
+	}
+	k := startKubernetes(t)
+	k.deploy("log", "nodes: 1")
+	has(t, k.failure("log", "log-1"), "raise-the-value-nodes")
+	k.deploy("log", "nodes: 3")
+	has(t, k.exec("log-1", "", "cluster ls"), "zone-0", "zone-1", "zone-2")
+}
+
 // issue does what cert-manager does for the Certificate of a release. The Secret also gets the CA's key, which no pod may see.
 func (k *kubernetes) issue(authority *certs.Authority, release, values string) certs.Pair {
 	request := render(k.t, release, values)["Certificate/"+release]
@@ -196,7 +209,8 @@ func TestSecure(t *testing.T) {
 }
 
 // Goal: a release backs up on schedule and on request, encrypted and with tiered topics, and one install restores that with all replicas.
-// A first pod that then loses its volume rejoins, and does not restore again. Method: two releases with TLS, and a real S3 server.
+// A first pod that then loses its volume rejoins, and does not restore again. A pod with data does not start for another restore.
+// Method: two releases with TLS, and a real S3 server.
 func TestBackUpAndRestore(t *testing.T) {
 	if !apart(t, thisImage(t)) {
 		return
@@ -240,6 +254,12 @@ func TestBackUpAndRestore(t *testing.T) {
 			t.Errorf("%s has %q", topic, got)
 		}
 	}
+
+	k.deletePod("new-2") // it has joined, and starts again with its data
+	k.sync("new")
+	// Helm accepts this, since the StatefulSet reports no ready pod.
+	succeed(t, helm(t, k.kubeconfig, shared+"restore: {url: '"+bucket+"/old', id: other}", "upgrade", "new", chart))
+	has(t, k.failure("new", "new-2"), "began with another restore")
 }
 
 // Goal: with upgrade.hold, three nodes and a single one go from 0.3.0 to this build and back, and lose nothing. Method: helm upgrade and

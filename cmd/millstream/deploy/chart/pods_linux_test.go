@@ -266,6 +266,20 @@ func (k *kubernetes) advance(p *pod) {
 	p.process = harness.LaunchProgram(k.t, k.nextContainer(p))
 }
 
+// failure replaces or adds a pod of a StatefulSet, whose first container has to fail. It returns what that has printed.
+func (k *kubernetes) failure(set, name string) string {
+	k.t.Helper()
+	if k.pods[name] != nil {
+		k.deletePod(name)
+	}
+	process := harness.LaunchProgram(k.t, k.nextContainer(k.newPod(name, k.read(sets+set).at("spec.template"))))
+	harness.Await(k.t, patience, func() bool { return !process.Running() }, "the first container of %s ends", name)
+	if process.End() == 0 {
+		k.t.Fatalf("%s goes on: %s", name, process.Log())
+	}
+	return process.Log()
+}
+
 // address is that of a named port of a pod.
 func (k *kubernetes) address(p *pod, name string) string {
 	ports := p.current.list("ports")

@@ -22,7 +22,7 @@ func combinations(t *testing.T) map[string]string {
 	return map[string]string{
 		"defaults":   "",
 		"least":      "{nodes: 1, scaleDownCheck: false, serviceAccount: {create: false}, networkPolicy: {enabled: false}}",
-		"secure":     "{security: {enabled: true}, image: {digest: 'sha256:" + strings.Repeat("0", 64) + "'}}",
+		"secure":     "{security: {enabled: true, certificateSecret: '3'}, image: {digest: 'sha256:" + strings.Repeat("0", 64) + "'}}",
 		"stores":     "{objectStore: {url: 's3://a/b'}, backup: {url: 's3://a/c', interval: 1h}, s3: {credentialsSecret: s3}}",
 		"monitored":  "{monitoring: {serviceMonitor: {enabled: true}, rules: {enabled: true}}}",
 		"everything": string(everything),
@@ -54,7 +54,13 @@ func TestWrongValues(t *testing.T) {
 		"backup: {interval: 1h}":                 "backup.url",
 		"backup: {url: /var/lib/millstream/b}":   "volumeMounts",
 		"restore: {id: a}":                       "restore.url",
-		"settings: {link: {secret: a}}":          "link.secret",
+		"settings: {link: {secret: a}}":          "linkSecret",
+		"settings: {link_secret: a}":             "linkSecret",
+		"settings: {s3_secret_access_key: a}":    "s3.credentialsSecret",
+		"settings: {security_admin: a}":          "security.adminSecret",
+		"settings: {secure.dir: /a}":             "is set already",
+		"settings: {backup: {url: /tmp/b}}":      "value backup.url",
+		"settings: {object_store.url: /tmp/t}":   "value objectStore.url",
 		"settings: {data: /tmp}":                 "data is set already",
 		"settings: {log.level: a, log_level: b}": "is set already",
 		"settings: {security.admin: a}":          "security.adminSecret",
@@ -62,12 +68,41 @@ func TestWrongValues(t *testing.T) {
 		"settings: {'a: b': c}":                  "a: b",
 
 		"env: [{name: MILLSTREAM_JOIN, value: a}]":                                   "MILLSTREAM_JOIN",
+		"env: [{name: MILLSTREAM_BACKUP_URL, value: /tmp/b}]":                        "value backup.url",
+		"env: [{name: MILLSTREAM_S3_SECRET_ACCESS_KEY, value: a}]":                   "s3.credentialsSecret",
+		"security: {enabled: true, certificateSecret: a, issuer: {name: b}}":         "exclude each other",
 		"podLabels: {app.kubernetes.io/name: a}":                                     "podLabels",
 		"s3: {role: instance, credentialsSecret: a}":                                 "exclude each other",
 		"{image: {tag: 0.3.0}, restore: {url: 's3://a'}}":                            "after 0.3.0",
 		"{security: {enabled: true}, monitoring: {serviceMonitor: {enabled: true}}}": "credentialsSecret",
 	} {
 		if out, err := helm(t, "", values, "template", "a", chart).CombinedOutput(); err == nil || !strings.Contains(string(out), says) {
+			t.Errorf("%s: %v: %.500s", values, err, out)
+		}
+	}
+}
+
+// Goal: a folder for backups is accepted only on a volume that outlasts a pod and its data. Method: kinds of volumes, and nested mounts.
+func TestFolderLasts(t *testing.T) {
+	const shared = "{name: a, persistentVolumeClaim: {claimName: shared}}"
+	for _, c := range []struct {
+		volumes, mounts string
+		lasts           bool
+	}{
+		{shared, "{name: a, mountPath: /var/lib/millstream/b/}", true},
+		{"{name: a, nfs: {server: nfs.example, path: /}}", "{name: a, mountPath: /var/lib/millstream/b/c}", true},
+		{shared, "{name: a, mountPath: /var/lib}", false},
+		{shared + ", {name: b, emptyDir: {}}",
+			"{name: b, mountPath: /var/lib/millstream/b/c}, {name: a, mountPath: /var/lib/millstream/b}", false},
+		{"{name: a}", "{name: a, mountPath: /var/lib/millstream/b}", false},
+		{"{name: a, ephemeral: {volumeClaimTemplate: {}}}", "{name: a, mountPath: /var/lib/millstream/b}", false},
+		{"{name: a, persistentVolumeClaim: {claimName: data-a-0}}", "{name: a, mountPath: /var/lib/millstream/b}", false},
+		{"", "{name: data, mountPath: /var/lib/millstream/b, subPath: b}", false},
+		{"", "{name: tmp, mountPath: /var/lib/millstream/b}", false},
+	} {
+		values := "{backup: {url: /var/lib/millstream/b/c}, volumes: [" + c.volumes + "], volumeMounts: [" + c.mounts + "]}"
+		out, err := helm(t, "", values, "template", "a", chart).CombinedOutput()
+		if c.lasts && err != nil || !c.lasts && !strings.Contains(string(out), "backup.url is on no volume") {
 			t.Errorf("%s: %v: %.500s", values, err, out)
 		}
 	}
@@ -119,7 +154,7 @@ func environment(variables map[string]string) []string {
 }
 
 // Goal: each option of gen k8s has a value of the chart with the same meaning and default. Method: for the same choices, the chart has
-// each object of gen with all its fields, and the nodes read the same settings. The two differ in how a node gets its certificate.
+// each object of gen with all its fields, and the nodes read the same settings. The two differ in the files of certificates and secrets.
 func TestAgreesWithGen(t *testing.T) {
 	cases := map[string]string{
 		"--image millstream:1": "image: {tag: '1'}",
@@ -135,7 +170,7 @@ func TestAgreesWithGen(t *testing.T) {
 	for _, option := range regexp.MustCompile(`(?m)^\s+(--[-a-z]+)`).FindAllStringSubmatch(gen("--help"), -1) {
 		has(t, compared, option[1]+" ")
 	}
-	certificates := regexp.MustCompile(`(?m)^ *(secure|secure_dir|cert|key|admin): .*$`)
+	certificates := regexp.MustCompile(`(?m)^ *(secure|secure_dir|cert|key|admin|secret_file): .*$`)
 	for options, values := range cases {
 		ours := render(t, "millstream", values)
 		for name, theirs := range parse(t, gen(options)) {

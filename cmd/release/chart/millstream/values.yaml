@@ -63,9 +63,9 @@ linkSecret: ""
 security:
   # Require TLS and authentication on all listeners for clients.
   enabled: false
-  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Empty is NAME-tls.
+  # A Secret of your own with tls.crt, tls.key and ca.crt. Empty is NAME-tls.
   certificateSecret: ""
-  # With a name, the chart asks this issuer of cert-manager for that Secret.
+  # Or an issuer of cert-manager, which the chart asks for NAME-tls.
   issuer:
     name: ""
     kind: Issuer
@@ -130,6 +130,8 @@ restore:
 upgrade:
   # Holds an upgrade open, so that you can go back until `millstream cluster upgrade finish`. Set it together with the new image.
   hold: false
+  # An upgrade fails if it would stop a pod while another is not ready. Set this only for an upgrade that repairs that pod.
+  allowUnready: false
 
 # Objects for the Prometheus Operator.
 monitoring:

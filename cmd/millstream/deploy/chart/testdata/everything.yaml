@@ -26,7 +26,6 @@ volumeMounts: [{name: shared, mountPath: /mnt/shared}]
 linkSecret: "2"
 security:
   enabled: true
-  certificateSecret: "3"
   issuer: {name: "4", kind: ClusterIssuer}
   adminSecret: "5"
   clientCASecret: "6"
@@ -39,7 +38,7 @@ objectStore: {url: "s3://streams/tiered", keySecret: "7"}
 s3: {endpoint: "https://s3.example", region: eu-central-1, role: web-identity}
 backup: {url: /mnt/shared/backups, interval: 1h, keep: 24, keepFor: 168h}
 restore: {url: "s3://streams/backups", id: "1", exclude: ["logs-*"], allowPartial: true, local: true, noExpiry: true}
-upgrade: {hold: true}
+upgrade: {hold: true, allowUnready: true}
 monitoring:
   labels: {release: prometheus}
   serviceMonitor: {enabled: true, interval: 1m, credentialsSecret: "8"}

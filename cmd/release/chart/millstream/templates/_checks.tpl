@@ -19,6 +19,7 @@
 {{- include "millstream.checkSecurity" . -}}
 {{- include "millstream.checkStores" . -}}
 {{- include "millstream.checkRestore" . -}}
+{{- include "millstream.checkUpgrade" . -}}
 {{- end }}
 
 {{- define "millstream.checkSecurity" -}}
@@ -34,6 +35,10 @@
 {{- else if and $monitor.enabled (not $monitor.credentialsSecret) -}}
   {{- fail "with security.enabled, metrics need authentication: set monitoring.serviceMonitor.credentialsSecret" -}}
 {{- end -}}
+{{- /* A second release with the same values, such as a restore, would have its certificate written over that of the first. */ -}}
+{{- if and $v.security.certificateSecret $v.security.issuer.name -}}
+  {{- fail "security.certificateSecret and security.issuer exclude each other: an issuer writes the Secret NAME-tls" -}}
+{{- end -}}
 {{- end }}
 
 {{- define "millstream.checkStores" -}}
@@ -44,20 +49,40 @@
 {{- if and $v.s3.role $v.s3.credentialsSecret -}}
   {{- fail "s3.role and s3.credentialsSecret exclude each other" -}}
 {{- end -}}
-{{- /* Elsewhere a folder is read-only, or ends with its pod, or is on the volume whose loss a backup should outlast. */ -}}
 {{- range $key := list "objectStore" "backup" "restore" -}}
   {{- $folder := (get $v $key).url | default "" | trimPrefix "file://" -}}
-  {{- $mounted := not (hasPrefix "/" $folder) -}}
-  {{- range $v.volumeMounts -}}
-    {{- $mounted = or $mounted (hasPrefix (printf "%s/" (clean .mountPath)) (printf "%s/" (clean $folder))) -}}
-  {{- end -}}
-  {{- if not $mounted -}}
-    {{- fail (printf "%s.url is a folder outside of volumeMounts: mount a volume that all pods share, or use s3://" $key) -}}
+  {{- if and (hasPrefix "/" $folder) (not (include "millstream.lastingFolder" (list $ $folder))) -}}
+    {{- fail (printf "%s.url is on no volume that outlasts a pod and its data: mount a shared one with volumeMounts, or use s3://" $key) -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/* A restore leaves an existing cluster as it is, so asking for one there must fail. `helm template` looks nothing up. */}}
+{{/*
+Not empty if the innermost mount around a folder is one of the value volumes, and lasts. Elsewhere a folder is read-only, or ends with its
+pod, or is on the volume whose loss a backup should outlast. It takes a list: the root and the folder.
+*/}}
+{{- define "millstream.lastingFolder" -}}
+{{- $root := index . 0 -}}
+{{- $folder := printf "%s/" (clean (index . 1)) -}}
+{{- $innermost := "" -}}
+{{- $volume := "" -}}
+{{- range (include "millstream.container" $root | fromYaml).volumeMounts -}}
+  {{- $path := printf "%s/" (clean .mountPath) -}}
+  {{- if and (hasPrefix $path $folder) (gt (len $path) (len $innermost)) }}{{ $innermost = $path }}{{ $volume = .name }}{{ end -}}
+{{- end -}}
+{{- $dataClaim := printf "^data-%s-[0-9]+$" (include "millstream.name" $root) -}}
+{{- range $root.Values.volumes -}}
+  {{- /* A volume without a source is an emptyDir. The claim of the StatefulSet replaces a volume with the name data. */ -}}
+  {{- $source := omit . "name" "emptyDir" "ephemeral" "configMap" "secret" "projected" "downwardAPI" -}}
+  {{- $ofNode := or (eq .name "data") (regexMatch $dataClaim (dig "persistentVolumeClaim" "claimName" "" .)) -}}
+  {{- if and (eq .name $volume) $source (not $ofNode) }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+A restore leaves an existing cluster as it is, so asking for one there must fail. This says so before anything changes, as far as it can
+be looked up. In all other cases the init container fails, which knows where the data of its volume came from.
+*/}}
 {{- define "millstream.checkRestore" -}}
 {{- $r := .Values.restore -}}
 {{- $name := include "millstream.name" . -}}
@@ -79,6 +104,26 @@
     {{- /* A StatefulSet labels its claims. One without the label was made by hand, to give the first pod more room. */ -}}
     {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim | dig "metadata" "labels" "app.kubernetes.io/instance" "" -}}
       {{- fail (printf "restore: the volume claim %s is left from an earlier cluster, which would start instead: use another name" $claim) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+With podManagementPolicy Parallel, a rolling update begins at the last pod and waits only for those behind the one that it replaces. So it
+stops a second node if any pod but the last is down. A cluster without a ready pod has nothing to lose, and pods that go do not count.
+*/}}
+{{- define "millstream.checkUpgrade" -}}
+{{- $name := include "millstream.name" . -}}
+{{- $set := and (not .Values.upgrade.allowUnready) (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+{{- if and $set $set.status.readyReplicas -}}
+  {{- range $i := until (int (max 0 (sub (min $set.spec.replicas $.Values.nodes) 1))) -}}
+    {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $i) -}}
+    {{- $ready := false -}}
+    {{- range dig "status" "conditions" list $pod }}{{ if eq .type "Ready" }}{{ $ready = eq .status "True" }}{{ end }}{{ end -}}
+    {{- if or (not $ready) (dig "metadata" "deletionTimestamp" "" $pod) -}}
+      {{- $why := printf "the pod %s-%d is not ready, and an upgrade would stop another, which may cost the quorum" $name $i -}}
+      {{- fail (printf "%s: wait for it, or if this upgrade is the repair, add --set upgrade.allowUnready=true" $why) -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}

@@ -36,7 +36,10 @@ The Secrets that a node mounts, by the name of their volume and of their folder 
 a CA's key in the same Secret reaches no pod. None is mounted by subPath, which would hide renewals from the node.
 */}}
 {{- define "millstream.secrets" -}}
-link: {name: {{ include "millstream.linkSecret" . | toJson }}, keys: [link.secret]}
+link:
+  name: {{ include "millstream.linkSecret" . | toJson }}
+  keys: [link.secret]
+  file: {{ include "millstream.linkFile" (list . (print (include "millstream.name" .) "-0")) }}
 {{- if .Values.security.enabled }}
 tls: {name: {{ include "millstream.certificateSecret" . | toJson }}, keys: [tls.crt, tls.key, ca.crt]}
 admin: {name: {{ include "millstream.adminSecret" . | toJson }}, keys: [admin.password]}
@@ -49,6 +52,16 @@ object-keys: {name: {{ toJson . }}, keys: [object.keys]}
 {{- end }}
 {{- end }}
 
+{{/*
+The file in which a pod looks for the link secret. It takes a list: the root and the pod's name.
+
+A single node has no addresses to join, so each pod that `kubectl scale` adds would found a cluster of its own behind the same service.
+Only the first pod's file exists. The others fail before they write anything, and the name in their error is the remedy.
+*/}}
+{{- define "millstream.linkFile" -}}
+{{ if eq (int (index . 0).Values.nodes) 1 }}{{ index . 1 }}.to-add-pods-raise-the-value-nodes{{ else }}link.secret{{ end }}
+{{- end }}
+
 {{/* The volumes for a dict like that of millstream.secrets. */}}
 {{- define "millstream.secretVolumes" -}}
 {{- range $volume, $secret := . }}
@@ -58,7 +71,7 @@ object-keys: {name: {{ toJson . }}, keys: [object.keys]}
     defaultMode: 288 # 0440
     items:
       {{- range $secret.keys }}
-      - {key: {{ . }}, path: {{ . }}}
+      - {key: {{ . }}, path: {{ $secret.file | default . }}}
       {{- end }}
 {{- end }}
 {{- end }}

@@ -28,11 +28,27 @@ add to them, and fail rather than replace one.
 {{- end }}
 {{- end }}
 {{- range .Values.env }}
-{{- if or (hasKey $variables .name) (has .name (list "POD_NAME" "MILLSTREAM_RACK")) }}
-  {{- fail (printf "env: %s is set already, by the chart or by another value" .name) }}
-{{- end }}
+{{- include "millstream.checkVariable" (dict "what" (print "env: " .name) "variable" .name "text" .value "to" $variables) }}
 - {{ toJson . }}
 {{- end }}
+{{- end }}
+
+{{/*
+Fails unless the values settings and env may add .variable with .text, which is empty for a valueFrom. It compares variables, since a key
+has several spellings. The locations are reserved even while they are empty, since only their own values are checked.
+*/}}
+{{- define "millstream.checkVariable" -}}
+{{- $setting := and (hasPrefix "MILLSTREAM_" .variable) (trimPrefix "MILLSTREAM_" .variable) | default "" -}}
+{{- $valueOf := dict "BACKUP_URL" "backup.url" "OBJECT_STORE_URL" "objectStore.url" "LINK_SECRET" "linkSecret" "RACK" "rack" -}}
+{{- if hasKey $valueOf $setting -}}
+  {{- fail (printf "%s belongs to the chart: use its value %s" .what (get $valueOf $setting)) -}}
+{{- else if or (hasKey .to .variable) (eq .variable "POD_NAME") (has $setting (list "LISTEN" "SECURE" "SECURE_DIR")) -}}
+  {{- fail (printf "%s is set already, by the chart or by another value; `helm show values` lists them" .what) -}}
+{{- else if or (has $setting (list "SECURITY_ADMIN" "S3_SECRET_ACCESS_KEY")) (eq .variable "AWS_SECRET_ACCESS_KEY") -}}
+  {{- if and .text (not (hasPrefix "file:" (toString .text))) -}}
+    {{- fail (printf "%s could be read by whoever sees the pod: use security.adminSecret or s3.credentialsSecret" .what) -}}
+  {{- end -}}
+{{- end -}}
 {{- end }}
 
 {{- define "millstream.listenerVariables" -}}
@@ -61,7 +77,8 @@ add to them, and fail rather than replace one.
 
 {{- define "millstream.securityVariables" -}}
 {{- $security := .root.Values.security -}}
-{{- $_ := set .to "MILLSTREAM_LINK_SECRET_FILE" "/etc/millstream/link/link.secret" -}}
+{{- $linkFile := include "millstream.linkFile" (list .root "$(POD_NAME)") -}}
+{{- $_ := set .to "MILLSTREAM_LINK_SECRET_FILE" (print "/etc/millstream/link/" $linkFile) -}}
 {{- $_ = set .to "MILLSTREAM_INSECURE" (toJson (not $security.enabled)) -}}
 {{- if $security.enabled -}}
   {{- $_ = set .to "MILLSTREAM_TLS_CERT" "/etc/millstream/tls/tls.crt" -}}
@@ -99,11 +116,8 @@ MILLSTREAM_PASSWORD_FILE: /etc/millstream/admin/admin.password
   {{- $variable := printf "MILLSTREAM_%s" ($key | replace "." "_" | upper) -}}
   {{- if kindIs "map" $value -}}
     {{- include "millstream.settingVariables" (dict "settings" $value "above" (print $key ".") "to" $.to) -}}
-  {{- else if or (hasKey $.to $variable) (has $key (list "rack" "listen" "link.secret" "secure" "secure_dir")) -}}
-    {{- fail (printf "settings: %s is set already, by the chart or by another value; `helm show values` lists them" $key) -}}
-  {{- else if and (has $key (list "security.admin" "s3.secret_access_key")) (not (hasPrefix "file:" (toString $value))) -}}
-    {{- fail (printf "settings: whoever sees the pod could read %s: use security.adminSecret or s3.credentialsSecret" $key) -}}
   {{- else -}}
+    {{- include "millstream.checkVariable" (dict "what" (print "settings: " $key) "variable" $variable "text" $value "to" $.to) -}}
     {{- $_ := set $.to $variable (include "millstream.literal" $value) -}}
   {{- end -}}
 {{- end -}}

@@ -17,7 +17,7 @@ spec:
   serviceName: {{ include "millstream.name" . }}-members
   # No node becomes ready before the others have started.
   podManagementPolicy: Parallel
-  # A node is ready when its replicas are in sync. In a rolling update, this lets clients reconnect before the next pod stops.
+  # Time for clients to reconnect before a rolling update stops the next pod. Some versions of Kubernetes ignore it with Parallel.
   minReadySeconds: 10
   selector:
     matchLabels: {{ toJson $selector }}
