@@ -60,11 +60,10 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			continue
 		}
 		was := r.Value
-		if keep, err = l.step(r); keep && err == nil {
-			columns.follow(was, r.Value, &l)
-			if l.masked != nil {
-				err = columns.maskEncoded(l.step, r, l.masked)
-			}
+		if l.masked != nil && len(columns.traces) > 0 {
+			keep, err = columns.mask(&l, r, &was)
+		} else {
+			keep, err = l.step(r)
 		}
 		if err != nil {
 			*r = before
@@ -73,6 +72,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		if !keep {
 			return false, nil
 		}
+		columns.follow(was, r.Value, &l)
 	}
 	columns.rewrite(r)
 	return true, nil

@@ -118,7 +118,8 @@ func (t *tracer) follow(was, is data.Value, l *link) {
 		}
 		old, _ := treeAt(was, c.path)
 		tree, found := treeAt(is, path)
-		if lostType := c.kind != "" && !sameTree(old, tree); !found || lostType {
+		staysBytes := c.kind == "bytes" && hasBytes(tree) // in a source, which has not yet encoded them
+		if lostType := c.kind != "" && !staysBytes && !sameTree(old, tree); !found || lostType {
 			path = nil
 		}
 		if leftEnvelope := len(c.path) > 1 && len(path) == 1; leftEnvelope {

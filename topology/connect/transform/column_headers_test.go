@@ -179,12 +179,29 @@ func TestMaskPatternOnEncodedBytes(t *testing.T) {
 	}
 }
 
-// Goal: a pattern that matches the encoded text masks it, whatever its bytes are.
+// Goal: a pattern masks bytes that are text, also if it matches parts of their encoding, and else the encoding itself.
 func TestMaskPatternOnEncodedText(t *testing.T) {
-	const row = `{"h":"ff10ab","b":"YUBiLm9yZw=="}`
-	v, types := headerAfter(t, "MaskPattern ; regex=.+ ; replacement=-", row, change.HeaderTypes, `{"b":"bytes","h":"hex"}`)
-	if got := string(data.AppendJSON(nil, v)); got != `{"h":"-","b":"-"}` || types != "" {
-		t.Errorf("got %s with %s", got, types)
+	const row = `{"h":"ff10ab","b":"c3NuIDEyMzQ1Njc4OQ=="}` // ssn 123456789
+	for regex, want := range map[string]string{
+		`.+`:  `{"h":"-","b":"LQ=="}`,
+		`\d+`: `{"h":"ff-ab","b":"c3NuIC0="}`,
+	} {
+		v, types := headerAfter(t, "MaskPattern ; replacement=- ; regex="+regex, row, change.HeaderTypes, `{"b":"bytes","h":"hex"}`)
+		if got := string(data.AppendJSON(nil, v)); got != want || types != `{"b":"bytes"}` {
+			t.Errorf("%s: got %s with %s, want %s", regex, got, types, want)
+		}
+	}
+}
+
+// Goal: bytes that a source masks are still named as bytes.
+func TestMaskPatternOnBytesOfSource(t *testing.T) {
+	r := connect.Record{
+		Topic: "t", Value: data.Value{Tree: data.Object{{Name: "b", Value: []byte("a@b.org")}}},
+		Headers: []record.Header{{Key: change.HeaderTypes, Value: []byte(`{"b":"bytes"}`)}},
+	}
+	_, err := chainOf(t, "MaskPattern").Apply(&r)
+	if got := string(data.AppendJSON(nil, r.Value)); err != nil || got != `{"b":"WFhYQGIub3Jn"}` || len(r.Headers) != 1 {
+		t.Errorf("got %s with %v, %v", got, r.Headers, err)
 	}
 }
 

@@ -1,8 +1,8 @@
 package transform
 
-// In plain JSON, the bytes of a captured column are base64 or hex text. A pattern such as .+ masks that text too, but most find nothing
-// in it, and the sink would decode what should have been masked. So the step runs once more on the bytes of the columns that it has left
-// alone, and they are encoded again.
+// In plain JSON, the bytes of a captured column are base64 or hex text. Most patterns of MaskPattern find nothing in that, or only parts,
+// and the sink would decode what should have been masked. So the step runs once more on the decoded columns. Where it finds something
+// there, that result counts. Otherwise the result for the encoded text does: a pattern such as .+ also masks bytes that are no text.
 
 import (
 	"encoding/base64"
@@ -23,19 +23,31 @@ var encodedBytes = map[string]struct {
 	"hex":   {hex.DecodeString, hex.EncodeToString},
 }
 
-// maskEncoded follows a step of MaskPattern, which has left the traced columns as they were. of returns the side that it masks.
-func (t *tracer) maskEncoded(step connect.Step, r *connect.Record, of func(*connect.Record) *data.Value) error {
-	probe, decoded := *r, []trace(nil)
+// mask runs a step of MaskPattern. former is set to the value with which follow has to compare the result.
+func (t *tracer) mask(l *link, r *connect.Record, former *data.Value) (keep bool, err error) {
+	was := *r
+	if keep, err = l.step(r); !keep {
+		return false, err
+	}
+	err = t.maskEncoded(l.step, &was, r, l.masked)
+	*former = was.Value
+	return err == nil, err
+}
+
+// maskEncoded follows a step of MaskPattern, which has made r of was. of returns the side that it masks. A column in whose bytes the step
+// finds something is replaced in both records, so that it keeps its type.
+func (t *tracer) maskEncoded(step connect.Step, was, r *connect.Record, of func(*connect.Record) *data.Value) error {
+	probe, decoded := *was, []trace(nil)
 	for _, c := range t.traces {
-		if side := of(r); side == &r.Key {
+		if isKey := of(r) == &r.Key; isKey {
 			c.path = []string{c.name}
 		}
 		if _, isEncoded := encodedBytes[c.kind]; !isEncoded || c.path == nil {
 			continue
 		}
 		tree, _ := treeAt(*of(&probe), c.path)
-		if tree, found := decodeText(tree, c.kind); found {
-			*of(&probe), decoded = withTree(*of(&probe), c.path, tree), append(decoded, c)
+		if text := decodeText(tree, c.kind); !hasBytes(tree) && hasBytes(text) {
+			*of(&probe), decoded = withTree(*of(&probe), c.path, text), append(decoded, c)
 		}
 	}
 	if decoded == nil {
@@ -46,28 +58,40 @@ func (t *tracer) maskEncoded(step connect.Step, r *connect.Record, of func(*conn
 	}
 	for _, c := range decoded {
 		tree, _ := treeAt(*of(&probe), c.path)
-		*of(r) = withTree(*of(r), c.path, mapElements(tree, func(element any) any {
-			if b, isBytes := element.([]byte); isBytes {
-				return encodedBytes[c.kind].encode(b)
-			}
-			return element
-		}))
+		tree = encodeBytes(tree, c.kind)
+		if old, _ := treeAt(*of(was), c.path); !sameTree(old, tree) {
+			*of(was), *of(r) = withTree(*of(was), c.path, tree), withTree(*of(r), c.path, tree)
+		}
 	}
 	return nil
 }
 
-// decodeText replaces encoded strings by their bytes, and reports whether some of those are text.
-func decodeText(tree any, kind string) (_ any, found bool) {
-	tree = mapElements(tree, func(element any) any {
+// decodeText replaces encoded strings by their bytes, if those are UTF-8.
+func decodeText(tree any, kind string) any {
+	return mapElements(tree, func(element any) any {
 		if text, isText := element.(string); isText {
-			if b, err := encodedBytes[kind].decode(text); err == nil {
-				found = found || utf8.Valid(b)
+			if b, err := encodedBytes[kind].decode(text); err == nil && utf8.Valid(b) {
 				return b
 			}
 		}
 		return element
 	})
-	return tree, found
+}
+
+func encodeBytes(tree any, kind string) any {
+	return mapElements(tree, func(element any) any {
+		if b, isBytes := element.([]byte); isBytes {
+			return encodedBytes[kind].encode(b)
+		}
+		return element
+	})
+}
+
+// hasBytes also looks at the elements of an array.
+func hasBytes(tree any) bool {
+	list, _ := tree.([]any)
+	_, isBytes := tree.([]byte)
+	return isBytes || slices.ContainsFunc(list, hasBytes)
 }
 
 // maskedSide returns nil for a transform other than MaskPattern.
