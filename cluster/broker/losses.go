@@ -144,9 +144,10 @@ func consequenceOf(t *placement.Table, l meta.Loss) string {
 	case strings.HasPrefix(name, "connect-") && strings.HasSuffix(name, "-positions"):
 		return "its source connector may repeat or skip records: do what `millstream connect describe` says, if anything"
 	case topic != nil && topic.Config.Compact:
-		return "keys may be missing, and old values or deleted keys may be back: write them again, or drop and create the view that does"
+		return "keys may be missing, also in the mirrors and sources of its stream, and old values or deleted keys may be back: write them " +
+			"again, or drop and create the view that does"
 	}
-	return "its consumers and queues miss these records"
+	return "its consumers and queues, and the mirrors and sources of its stream, miss these records"
 }
 
 // applicationOf returns the placed application with the longest name that begins a topic's, or "".
