@@ -11,6 +11,9 @@ package stream
 //
 //	a purge, deletion or erasure, a time to live, the end of a schedule    this list
 //	MaxAge behind a record that stays                                      this list
+//	a read misses it in a log without compaction, as after damage          this list
+//	a rebuild misses it there                                              not here, since any log may have gaps: `cluster losses`
+//	the log loses its end                                                  onDiverged
 //	MaxAge otherwise, MaxRecords, MaxBytes, the log start                  skipMissed, or the reader's queue
 //	work queue or interest retention                                       tailQueue and compareQueue; without a queue, noteRetaining
 //	compaction of a tombstone                                              missTombstones
@@ -76,6 +79,11 @@ func (d deletions) total() int64 {
 	return d[len(d)-1].Total
 }
 
+// endsWith reports whether a record is the last of an entry.
+func (d deletions) endsWith(o record.Offset) bool {
+	return slices.ContainsFunc(d, func(e deletion) bool { return e.End == o+1 })
+}
+
 // since returns at most how many records from an offset on that match filters were deleted after the total was seen.
 func (d deletions) since(seen int64, from record.Offset, filters []string) (records int64) {
 	if seen > d.total() { // the stream has lost its rows
@@ -100,7 +108,7 @@ func (c *Core) beginDeletions() {
 	}
 }
 
-// noteDeletion takes records before an offset that a client has removed. The row is in the save that has them as removed.
+// noteDeletion takes records before an offset that were removed. The row is in the save that has them as removed.
 func (c *Core) noteDeletion(records int64, end record.Offset, filter string) {
 	if c.deletions == nil || records == 0 {
 		return

@@ -282,12 +282,16 @@ func eachRecord(batches [][]byte, visit func(*record.Record), passed func(record
 	return nil
 }
 
+// onMissing takes records that a read has not found. Without compaction they are lost, or erased, which checkRemove has counted.
 func (c *Core) onMissing(offsets []record.Offset) {
+	var lost int64
+	var end record.Offset
 	for _, o := range offsets {
-		if c.serving {
-			c.index.Remove(o)
+		if c.serving && c.index.Remove(o) && !c.settings.Compacted && !c.deletions.endsWith(o) {
+			lost, end = lost+1, max(end, o+1)
 		}
 	}
+	c.noteDeletion(lost, end, "")
 }
 
 // notYet returns the error for a request that cannot wait any longer, with the stream's progress.

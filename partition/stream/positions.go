@@ -68,8 +68,6 @@ type position struct {
 	Queue   string `json:"queue,omitempty"`   // of its source
 	Replace bool   `json:"replace,omitempty"` // it has read nothing since it was added, and may replace a source with another Queue
 
-	Renames string `json:"renames,omitempty"` // a hash of its source's transforms that have a destination
-
 	Retired time.Time `json:"retired,omitzero"` // when the source was removed; it continues here if it is added again
 
 	// Shown for noticeFor.

@@ -52,14 +52,16 @@ func (c *Core) onRead(in Read) {
 	c.see(in.View)
 	end := r.from
 	err := cmp.Or(in.Err, eachRecord(in.Batches, c.onReadRecord, func(b record.Batch) { end = max(end, b.LastOffset()+1) }))
+	var gone []record.Offset
 	r.wanted = slices.DeleteFunc(r.wanted, func(o record.Offset) bool {
 		missing := err == nil && r.from <= o && o < end
 		if missing && c.serving {
-			c.index.Remove(o)
+			gone = append(gone, o)
 			c.wholeAt = max(c.wholeAt, c.view.LastStable) // compaction has seen a newer record
 		}
 		return missing || o < c.view.LogStart
 	})
+	c.onMissing(gone)
 	if r.wants(r.from) {
 		c.trouble = cmp.Or(err, c.trouble)
 		r.again.failed(c.now)

@@ -135,30 +135,75 @@ func TestDeletionCountsOnce(t *testing.T) {
 	}
 }
 
-// Goal: a source that gets a consumer skips only what it has copied, and misses no removal meanwhile. Method: a source of subject k, which
-// has copied one of three, and a default consumer with that filter or none; another destination; a deletion before the change.
-func TestNewConsumerContinues(t *testing.T) {
-	renames := []config.Mapping{{Source: "s.k", Destination: "s.x"}}
-	for name, c := range map[string]struct {
-		filters    []string
-		transforms []config.Mapping
-		removal    any
-		records    int
-		report     string
-	}{
-		"same":        {[]string{"s.k"}, nil, Describe{}, 3, ""},
-		"wider":       {nil, nil, Describe{}, 6, "may be copied twice"},
-		"transformed": {[]string{"s.k"}, renames, Describe{}, 4, "may be copied twice"},
-		"deleted":     {[]string{"s.k"}, nil, Remove{Offset: 4}, 2, "up to 1 messages"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s, origin := lagging(config.Stream{}, false)
-			origin.ask(c.removal)
-			origin.ask(PutQueue{Name: "new", Config: queue.Config{Filters: c.filters}})
-			s.settings = settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "new", Transforms: c.transforms}}})
-			s.resume()
-			same(t, "records", len(s.log), c.records)
-			s.reports(t, c.report)
-		})
+// Goal: a limit that is lifted hides nothing that it has removed. Method: as message ids keep the log start, and the origin restarts.
+func TestLiftedLimitIsReported(t *testing.T) {
+	s, origin := downWith(sourceOfA, config.Stream{MaxPerSubject: 9, MaxRecords: 1, DuplicateWindow: 24 * time.Hour})
+	for _, key := range []string{"a", "b", "c"} {
+		origin.produceRecord(proposal(key, "", nats.HeaderMsgID, key).Record, false)
 	}
+	s.pass(3 * time.Second)
+	origin.configure(settingsOf(&config.Stream{MaxPerSubject: 9, DuplicateWindow: 24 * time.Hour}))
+	s.resume()
+	s.reports(t, "up to 2 messages")
+}
+
+// Goal: a restart of a bucket does not turn replaced values into a loss. Method: one key, and a checkpoint that is beyond the
+// reader's position before the log start is. The control has a purge.
+func TestReplacedBeforeRestartIsNoLoss(t *testing.T) {
+	for _, purges := range []bool{false, true} {
+		_, origin := downWith(mirrorOfA, config.Stream{MaxPerSubject: 1})
+		origin.run(3*time.Second, nil)
+		put := func(key string) {
+			origin.produce(key, false)
+			origin.run(100*time.Millisecond, nil)
+		}
+		if put("k"); purges {
+			got[Removed](t, origin, Purge{})
+		}
+		put("k")
+		put("other")
+		got[Removed](t, origin, Remove{Offset: 5}) // for the checkpoint
+		origin.restart()
+		a := got[Tailed](t, origin, Tail{Done: 3, From: 3, Filters: []string{"s.k"}, Limit: 9})
+		same(t, "it has missed some", a.Missed > 0, purges)
+	}
+}
+
+// Goal: a copy reports records that the middle of its origin's log has lost. Method: the origin keeps running, and finds that by a read.
+func TestDamagedRangeIsReported(t *testing.T) {
+	for _, rules := range []config.Stream{sourceOfA, mirrorOfA} {
+		s, origin := downWith(rules, config.Stream{})
+		for range 4 {
+			origin.produce("k", false)
+		}
+		s.pass(time.Second)
+		origin.log[4].compacted, origin.log[5].compacted = true, true
+		s.restart()
+		s.pass(3 * time.Second)
+		s.reports(t, "up to 2 messages")
+	}
+}
+
+// Goal: the remedy for an origin that needs a consumer repeats and reports nothing. Method: a source of subject k has copied one of three,
+// and is refused after a change of retention.
+func TestConsumerOfHintContinues(t *testing.T) {
+	s, origin := lagging(config.Stream{}, false)
+	origin.configure(settingsOf(&config.Stream{Retention: config.RetainInterest}))
+	s.resume()
+	s.reports(t, "by_start_sequence at 2,")
+	origin.ask(PutQueue{Name: "new", Config: queue.Config{Filters: []string{"s.k"}, Start: queue.StartOffset, StartOffset: 1}})
+	s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "new"}}}))
+	s.pass(3 * time.Second)
+	same(t, "records", len(s.log), 3)
+	s.reports(t, "")
+}
+
+// Goal: a consumer gets the messages that an earlier source has left out. Method: that source began at the third of three.
+func TestNewConsumerCopiesWhatStartLeftOut(t *testing.T) {
+	s := caughtUp(config.Stream{Sources: []config.StreamSource{{Name: "a", StartSequence: 3}}})
+	s.origins["a"].ask(PutQueue{Name: "q"})
+	s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+	s.pass(3 * tailWait)
+	same(t, "records", len(s.log), 4)
+	s.reports(t, "may be copied twice")
 }

@@ -166,7 +166,6 @@ func (c *Core) buildFeeds() {
 		id := positionID(fmt.Sprintf("%t %s", mirror, source.Key()))
 		if ps.byID[id] == nil {
 			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror, Queue: source.Queue, Replace: !mirror}
-			ps.byID[id].Renames = renamesOf(&source)
 			ps.touch(ps.byID[id])
 		}
 		f := &feed{position: ps.byID[id], savedAt: ps.needed}
@@ -194,44 +193,6 @@ func (c *Core) buildFeeds() {
 	c.retire()
 }
 
-func renamesOf(source *config.StreamSource) (hash string) {
-	for _, t := range source.Transforms {
-		if t.Destination != "" {
-			hash = positionID(hash + " " + t.Source + " " + t.Destination)
-		}
-	}
-	return hash
-}
-
-// continueReplaced lets a source that has got a queue continue where it was without one, and reports whether it does. The queue then
-// acknowledges the earlier records, so it must select none that the old filters have left out. a is the source's first response.
-func (c *Core) continueReplaced(f *feed, a *Tailed) bool {
-	var old *position
-	for _, p := range c.positions.byID {
-		covers := p.Tally.Filters == a.Tally.Filters || p.Tally.Filters == checksumOf()
-		replaced := !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue == "" && !p.Mirror && p.Renames == f.Renames
-		if replaced && covers && (old == nil || p.Next > old.Next || p.Next == old.Next && p.id < old.id) {
-			old = p
-		}
-	}
-	if f.Queue == "" || old == nil || old.Next <= f.Next {
-		return false
-	}
-	f.Next, f.Seen, f.Heard, f.Started, f.Tally = old.Next, old.Seen, true, old.Started, old.Tally // so it counts what was removed since
-	f.Missed, f.MissedAt = old.Missed, old.MissedAt
-	if f.Replace = false; a.Began > f.Next {
-		c.notifySkipped(f, f.Next, a.Began)
-		f.Next = a.Began
-	}
-	f.Tally.Evicted, f.pending, f.savedAt = a.Tally.Evicted, 0, c.positions.demandSave(f.position)
-	return true
-}
-
-func (c *Core) notifySkipped(f *feed, from, to record.Offset) {
-	c.notify(f.position, "stream %s is read through another consumer than before, or through none: any messages from sequence %d to %d "+
-		"are not copied", f.source.Name, sequence(from), to)
-}
-
 // compareWithReplaced reports if an added source does not begin where a removed one has ended, which read through another queue.
 func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 	a.Unread()
@@ -246,7 +207,8 @@ func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 		c.notify(f.position, "stream %s is read through another consumer than before, or through none: messages from sequence %d to %d may "+
 			"be copied twice", f.source.Name, sequence(first), copied)
 	} else if copied > 0 && a.Began > copied {
-		c.notifySkipped(f, copied, a.Began)
+		c.notify(f.position, "stream %s is read through another consumer than before, or through none: any messages from sequence %d to %d "+
+			"are not copied", f.source.Name, sequence(copied), a.Began)
 	}
 	c.positions.touch(f.position)
 }
@@ -445,15 +407,8 @@ func (c *Core) holdsNamed(f *feed, a *Tailed) bool {
 
 // onTailed takes a response of the feed's origin. r is nil unless it is that of a round.
 func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
-	replaces := f.Replace && c.sourcing.built // so the sources that it replaces are retired
-	if replaces && c.continueReplaced(f, &a) {
-		if r != nil {
-			c.settleCharge(r, 0)
-		}
-		return
-	}
 	warned := c.warn(f, &a)
-	if replaces {
+	if f.Replace && c.sourcing.built { // so the sources that it replaces are retired
 		c.compareWithReplaced(f, a)
 	}
 	if warned || a.Seen.Term != f.Seen.Term { // nothing is copied past a warning, or from a term, that the next incarnation would not know

@@ -234,10 +234,10 @@ func TestSparseMirrorWaitsForMemory(t *testing.T) {
 	s.reports(t, "")
 }
 
-// Goal: a source that gets a consumer repeats no message, and reports those that it skips. Method: the consumer starts at the first
+// Goal: a source that gets a consumer reports the messages that it repeats or skips. Method: the consumer starts at the first
 // message, after those that are copied, or later, while the stream is not running. Then the source loses it again.
 func TestSourceWithNewConsumer(t *testing.T) {
-	for start, report := range map[record.Offset]string{0: "", 3: "", 4: "4 to 4 are not copied"} {
+	for start, report := range map[record.Offset]string{0: "1 to 3 may be copied twice", 3: "", 4: "4 to 4 are not copied"} {
 		s := caughtUp(sourceOfA)
 		origin := s.origins["a"]
 		origin.produce("k", false)
@@ -245,7 +245,7 @@ func TestSourceWithNewConsumer(t *testing.T) {
 		s.settings = settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}})
 		s.restart()
 		s.pass(3 * time.Second)
-		same(t, "records", len(s.log), 7-max(int(start), 3))
+		same(t, "records", len(s.log), 7-int(start))
 		s.reports(t, report)
 		s.configure(settingsOf(&sourceOfA))
 		s.pass(3 * time.Second)

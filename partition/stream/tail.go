@@ -4,6 +4,7 @@ package stream
 
 import (
 	"cmp"
+	"fmt"
 	"hash/crc32"
 	"slices"
 	"strings"
@@ -47,7 +48,7 @@ type Tally struct {
 	Deleted int64 `json:"deleted,omitempty"` // by purges and deletions; see deletions.go
 	Evicted int64 `json:"evicted,omitempty"` // what the queue has ever missed
 	Queue   int64 `json:"queue,omitempty"`   // when the queue was created, in nanoseconds
-	Filters int64 `json:"filters,omitempty"` // a checksum of its filters, or of the Tail's
+	Filters int64 `json:"filters,omitempty"` // a checksum of its filters
 
 	// For a compacted log; see missTombstones.
 	SinceMs int64         `json:"since_ms,omitempty"` // the reader has all records that were written before
@@ -148,12 +149,9 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	if q.Queue != "" {
 		err = c.tailQueue(t)
 	} else if c.retaining() {
-		err = fault.New(fault.InvalidConfig, "stream %s has %s retention, so it is copied only through a consumer", c.settings.Name,
-			c.rules().Retention).WithHint("create a durable push consumer with the ack policy flow_control that starts at sequence %d, and "+
-			"name it in the source; for a mirror, keep this one for its messages, and create another with the consumer", sequence(t.next))
+		err = c.needsQueue(t.next)
 	} else {
 		t.filter, err = filterOf(q.Filters...)
-		t.Tally.Filters = checksumOf(q.Filters...)
 	}
 	if err != nil {
 		return err
@@ -171,6 +169,18 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	c.timers.set(&t.timer, until)
 	c.tails = append(c.tails, t)
 	return nil
+}
+
+// needsQueue is the error for a reader at an offset that has no queue. One that began earlier would repeat what the reader has copied.
+func (c *Core) needsQueue(next record.Offset) error {
+	start := fmt.Sprintf("by_start_sequence at %d, the sequence after the last one copied", sequence(next))
+	if c.rules().Retention == config.RetainWork { // it accepts no other
+		start = "all"
+	}
+	return fault.New(fault.InvalidConfig, "stream %s has %s retention, so it is copied only through a consumer, and what it removes until "+
+		"then is not copied", c.settings.Name, c.rules().Retention).WithHint("create a durable push consumer with the source's filter, the ack "+
+		"policy flow_control and the deliver policy %s, and name it in the source; for a mirror, keep this one for its messages, and create "+
+		"another with the consumer", start)
 }
 
 // tailQueue acknowledges what the reader has finished, and lets the Tail begin at the queue's floor.
@@ -203,15 +213,10 @@ func (c *Core) tailQueue(t *tail) error {
 	return nil
 }
 
-// checksumOf is equal for filters in any order, and for none and that of all subjects.
-func checksumOf(filters ...string) int64 {
-	return int64(crc32.ChecksumIEEE([]byte(cmp.Or(strings.Join(slices.Sorted(slices.Values(filters)), " "), ">"))))
-}
-
 // compareQueue counts what a reader may have missed because its queue was replaced, or has other filters, since its last response.
 func (c *Core) compareQueue(t *tail) {
 	q, end := t.slot.q, c.index.End()
-	created, filters := q.Created().UnixNano(), checksumOf(t.Filters...)
+	created, filters := q.Created().UnixNano(), int64(crc32.ChecksumIEEE([]byte(strings.Join(t.Filters, " "))))
 	switch floor := q.Floor().Next; {
 	case t.Tally.Queue == 0:
 	case t.Tally.Queue != created:
@@ -248,10 +253,16 @@ func (c *Core) skipMissed(t *tail) {
 
 // missedBefore returns the start of the stream, but leaves out records of which it is known that newer ones have replaced them.
 func (c *Core) missedBefore() record.Offset {
-	if c.settings.Limits.MaxPerSubject == 0 {
-		return c.index.First()
+	l, first, end := &c.settings.Limits, c.index.First(), c.index.EvictedEnd()
+	if l.MaxPerSubject == 0 {
+		return first
 	}
-	return min(max(c.index.EvictedEnd(), c.index.LoadedFirst()), c.index.First())
+	// An earlier incarnation may have evicted records by one of these limits, or by one that was lifted since. The log start shows the
+	// latter, unless it does not follow the stream, or message ids hold it back.
+	if l.MaxRecords > 0 || l.MaxBytes > 0 || l.MaxAge > 0 || !c.ownsLog() || c.index.Keep() < first {
+		end = max(end, c.index.LoadedFirst())
+	}
+	return min(end, first)
 }
 
 func (c *Core) gapsFrom(o record.Offset) int64 {

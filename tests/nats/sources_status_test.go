@@ -3,6 +3,7 @@
 package nats
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -160,4 +161,33 @@ func TestSourceKeepsRetention(t *testing.T) {
 	c.ok(c.js.DeleteStream(t.Context(), "copy"))
 	_, err := c.js.UpdateStream(t.Context(), interest)
 	c.ok(err)
+}
+
+// Goal: the remedy for a rejected change of retention repeats and reports nothing. Method: its steps, for a source with a filter.
+func TestSourceGetsConsumerAsHinted(t *testing.T) {
+	c := newClients(t, startNodes(t, 1), "o")
+	c.put("o.a", "o.a", "o.b")
+	c.createStream(settings{Name: "copy", Sources: []*source{{Name: "o", FilterSubject: "o.a"}}})
+	c.holds("copy", "1 o.a", "2 o.a")
+	interest := settings{Name: "o", Subjects: []string{"o.>"}, Retention: jetstream.InterestPolicy}
+	if err := c.update(interest); err == nil || !strings.Contains(err.Error(), "by_start_sequence, at 1 more than the source's seq") {
+		t.Errorf("the change gives %v", err)
+	}
+	out, err := c.command("request", "$JS.API.STREAM.INFO.copy", "").Output()
+	c.ok(err)
+	var info jetstream.StreamInfo
+	c.ok(json.NewDecoder(strings.NewReader(string(out[max(strings.Index(string(out), "{"), 0):]))).Decode(&info))
+	_, err = c.open("o").CreatePushConsumer(t.Context(), jetstream.ConsumerConfig{
+		Durable: "c", DeliverSubject: "d", AckPolicy: jetstream.AckFlowControlPolicy, FilterSubject: "o.a",
+		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: info.Sources[0].Seq + 1,
+	})
+	c.ok(err)
+	consumer := &jetstream.StreamConsumerSource{Name: "c", DeliverSubject: "d"}
+	c.ok(c.update(settings{Name: "copy", Sources: []*source{{Name: "o", Consumer: consumer}}}))
+	c.says("copy", "")
+	c.ok(c.update(interest))
+	c.put("o.a")
+	c.awaitStream("copy", "has the new message", func(i *jetstream.StreamInfo) bool { return i.Sources[0].Seq == 4 })
+	c.holds("copy", "1 o.a", "2 o.a", "3 o.a")
+	c.says("copy", "")
 }

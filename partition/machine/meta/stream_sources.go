@@ -75,8 +75,10 @@ func checkRetaining(t *placement.Table, topic string, before, after *config.Stre
 	for _, other := range t.Topics {
 		if slices.ContainsFunc(other.Config.Stream.Origins(), wouldMiss) {
 			return fault.New(fault.InvalidConfig, "another stream copies topic %s without a consumer, and would miss messages with %s retention",
-				topic, after.Retention).WithHint("`nats stream report` shows it: promote its mirror, or first give its source a consumer with the " +
-				"same filter and keep its transforms, so that it continues where it is")
+				topic, after.Retention).WithHint("`nats stream report` shows it: promote its mirror, or first give its source a consumer. So that " +
+				"nothing is copied twice, pause the publishers, wait for a lag of 0, and create the consumer with the source's filter and the " +
+				"deliver policy by_start_sequence, at 1 more than the source's seq in `nats request '$JS.API.STREAM.INFO.COPY' ''`, where COPY " +
+				"is that stream")
 		}
 	}
 	return nil
