@@ -211,3 +211,19 @@ func TestMoveOfBusySubjectsDoubtsNothing(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+// Goal: the removal of a mirror, and a forced promotion without the source, say that a stopped copy may be short, although they do not
+// count the drops behind it. Method: a purge of messages behind one that stops the copy.
+func TestMoveRemovalSaysCopyHasStopped(t *testing.T) {
+	m := newMove(t, 1)
+	s := m.there.newStream(jetstream.StreamConfig{Name: "q", Retention: jetstream.WorkQueuePolicy})
+	m.there.durable("q", jetstream.ConsumerConfig{Durable: "c", FilterSubject: "q.>"})
+	m.says(0, m.add(""))
+	m.says(0, "mirror status old --wait 2m")
+	m.there.send("q.*", "")
+	m.there.sendMany("q.a", 3)
+	m.there.ok(s.Purge(t.Context(), jetstream.WithPurgeSubject("q.a")))
+	m.awaitStatus("1 stopped")
+	m.says(0, "mirror rm old", "topic q is stopped")
+	m.says(0, "mirror promote old --force", "it may have later records")
+}
