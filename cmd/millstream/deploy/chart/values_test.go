@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/goccy/go-yaml"
+
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -67,6 +69,27 @@ func TestWrongValues(t *testing.T) {
 		"settings: {join: [a]}":                  "join",
 		"settings: {'a: b': c}":                  "a: b",
 
+		"backup: {url: 's3://a/b', keep: 24}":                                        "set backup.interval",
+		"backup: {url: 's3://a/b', keepFor: 1h, interval: 0s}":                       "set backup.interval",
+		"{backup: {url: 's3://a/b'}, settings: {backup: {keep: 24}}}":                "set backup.interval",
+		"settings: {backup.interval: 1h}":                                            "set backup.url",
+		"env: [{name: MILLSTREAM_BACKUP_INTERVAL, value: 1h}]":                       "set backup.url",
+		"image: {repository: 'example.com/ms:1.2.3'}":                                "image.tag",
+		"resources: {requests: {memory: 4Gi}}":                                       "(4Gi) is above resources.limits.memory (2Gi)",
+		"resources: {requests: {memory: 2147483649}}":                                "is above resources.limits.memory",
+		"resources: {requests: {memory: 2.2G}}":                                      "is above resources.limits.memory",
+		"resources: {requests: {memory: 1GB}}":                                       "1GB is no quantity",
+		"resources: {limits: {cpu: 0.25}}":                                           "(500m) is above resources.limits.cpu (0.25)",
+		"serviceAccount: {create: false, annotations: {a: b}}":                       "needs serviceAccount.create",
+		"settings: {kafka: {tls: {off: true}}}":                                      `"off" in quotes`,
+		"settings: {http.listen: 'a:1'}":                                             "fixes addresses",
+		"env: [{name: GOMEMLIMIT, value: 1GiB}]":                                     "resources.limits.memory",
+		"volumes: [{name: tmp}]":                                                     "a volume tmp already",
+		"volumes: [{name: data}]":                                                    "a volume data already",
+		"volumes: [{name: link}]":                                                    "a volume link already",
+		"volumes: [{name: a}, {name: a}]":                                            "a volume a already",
+		"volumeMounts: [{name: a, mountPath: /a}]":                                   "no volume a",
+		"{volumes: [{name: a}], volumeMounts: [{name: a, mountPath: /tmp/}]}":        "a mount at /tmp already",
 		"env: [{name: MILLSTREAM_JOIN, value: a}]":                                   "MILLSTREAM_JOIN",
 		"env: [{name: MILLSTREAM_BACKUP_URL, value: /tmp/b}]":                        "value backup.url",
 		"env: [{name: MILLSTREAM_S3_SECRET_ACCESS_KEY, value: a}]":                   "s3.credentialsSecret",
@@ -80,6 +103,58 @@ func TestWrongValues(t *testing.T) {
 			t.Errorf("%s: %v: %.500s", values, err, out)
 		}
 	}
+}
+
+// Goal: the checks let pass what works. Method: the nearest right values to those of TestWrongValues.
+func TestRightValues(t *testing.T) {
+	for values, renders := range map[string]string{
+		"{backup: {url: 's3://a/b', keep: 24}, settings: {backup.interval: 1h}}": "MILLSTREAM_BACKUP_INTERVAL",
+		"settings: {backup.interval: 0s, backup.keep: 0}":                        "MILLSTREAM_BACKUP_KEEP",
+		"image: {repository: 'example.com:5000/ms', tag: 1.2.3}":                 `"example.com:5000/ms:1.2.3"`,
+		"resources: {requests: {memory: 2048Mi, cpu: 700m}, limits: {cpu: 0.7}}": "2048Mi",
+		"resources: {requests: {memory: 2.1G}}":                                  "2.1G",
+		"resources: {requests: null}":                                            `"requests":{"memory":"2Gi"}`,
+		`settings: {kafka: {tls: {"off": true}}}`:                                "MILLSTREAM_KAFKA_TLS_OFF",
+		"volumeMounts: [{name: tmp, mountPath: /scratch}]":                       "/scratch",
+	} {
+		has(t, succeed(t, helm(t, "", values, "template", "a", chart)), renders)
+	}
+}
+
+// Goal: null, which makes Helm delete a key, is the same as an empty default, or an error that names the key. Method: null for each key
+// of values.yaml in turn, in a release that has every kind of object.
+func TestNullValues(t *testing.T) {
+	const base = `{linkSecret: a, security: {enabled: true, adminSecret: a, issuer: {name: a}}, external: {domain: a.example},
+  monitoring: {rules: {enabled: true}, serviceMonitor: {enabled: true, credentialsSecret: a}}}`
+	text, err := os.ReadFile(chart + "/values.yaml")
+	check(t, err)
+	var defaults, given map[string]any
+	check(t, yaml.Unmarshal(text, &defaults))
+	check(t, yaml.Unmarshal([]byte(base), &given))
+	want := succeed(t, helm(t, "", base, "template", "a", chart))
+	for _, path := range paths(defaults) {
+		_, named := object(given).get(path).(string)
+		if named || strings.HasPrefix(path, "resources.requests") { // null removes these, as it should
+			continue
+		}
+		out, err := helm(t, "", base, "template", "a", chart, "--set", path+"=null").CombinedOutput()
+		missing := "missing property '" + path[strings.LastIndex(path, ".")+1:] + "'"
+		if string(out) != want && (err == nil || !strings.Contains(string(out), missing)) {
+			t.Errorf("%s: %v: %.500s", path, err, out)
+		}
+	}
+}
+
+// paths returns the keys of a tree at all levels, with dots.
+func paths(tree map[string]any) (all []string) {
+	for key, value := range tree {
+		all = append(all, key)
+		below, _ := value.(map[string]any)
+		for _, path := range paths(below) {
+			all = append(all, key+"."+path)
+		}
+	}
+	return all
 }
 
 // Goal: a folder for backups is accepted only on a volume that outlasts a pod and its data. Method: kinds of volumes, and nested mounts.

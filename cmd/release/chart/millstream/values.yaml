@@ -1,4 +1,5 @@
 # The manual's page is docs/operate/kubernetes.md. Secrets that these values name must exist in the release's namespace.
+# null is the same as "", {} or [] where that is the default. Elsewhere it deletes the default, which is the error "missing property".
 
 # Of the cluster; its pods and other objects are named after it. Empty is the release's name.
 name: ""
@@ -8,6 +9,7 @@ nodes: 3
 scaleDownCheck: true
 
 image:
+  # Without a tag.
   repository: millstream
   # Empty is the chart's version.
   tag: ""
@@ -24,6 +26,7 @@ storage:
   class: ""
 
 # Of each node. The memory limit is a whole number with Mi, Gi or Ti, and is also the request unless you set one.
+# GOMEMLIMIT is three quarters of it.
 resources:
   requests:
     cpu: 500m
@@ -48,9 +51,11 @@ serviceAccount:
   create: true
   # Empty is the cluster's name, or without create the namespace's default account.
   name: ""
+  # They need create.
   annotations: {}
 
 # Any setting of a node that no other value sets, nested or with dots: {topics.auto_create: true, log: {level: debug}}
+# The chart fixes the addresses, ports and paths, such as http.listen and data. Write the key "off" in quotes.
 settings: {}
 # Further variables, volumes and mounts of a node's container, as in a pod's spec. Use valueFrom for settings that are secret.
 env: []
@@ -113,14 +118,14 @@ backup:
   url: ""
   # Time between backups, such as 1h. Empty is no schedule.
   interval: ""
-  # The schedule keeps this many backups, and those younger than keepFor. Without either it keeps all.
+  # The schedule keeps this many backups, and those younger than keepFor. Without either it keeps all. Both need interval.
   keep: 0
   keepFor: ""
 
 # Founds the cluster of a new release from a backup. The values are the options of `millstream backup restore`.
 restore:
   url: ""
-  # Empty is the newest backup.
+  # Name one: empty is the newest backup, so an interrupted restore starts over if a newer one has appeared.
   id: ""
   exclude: []
   allowPartial: false

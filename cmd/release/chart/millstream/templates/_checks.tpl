@@ -7,19 +7,56 @@
 {{- if eq (int $v.nodes) 2 -}}
   {{- fail "nodes: 2 is no safer than 1, since both have to be up: use 1, or 3 and more" -}}
 {{- end -}}
-{{- if lt (include "millstream.mebibytes" $v.resources.limits.memory | atoi) 512 -}}
-  {{- fail "resources.limits.memory is less than the 512Mi that a node needs" -}}
+{{- if regexMatch ":[^/]*$" $v.image.repository -}}
+  {{- fail (printf "image.repository %s ends with a tag: move that to image.tag" $v.image.repository) -}}
+{{- end -}}
+{{- if and $v.serviceAccount.annotations (not $v.serviceAccount.create) -}}
+  {{- fail "serviceAccount.annotations needs serviceAccount.create: annotate an account of your own with kubectl" -}}
 {{- end -}}
 {{- if lt (include "millstream.mebibytes" $v.storage.size | atoi) 1024 -}}
   {{- fail "storage.size is less than the 1024Mi that a node needs" -}}
 {{- end -}}
 {{- range $key, $_ := include "millstream.selector" . | fromYaml -}}
-  {{- if hasKey $v.podLabels $key }}{{ fail (printf "podLabels: the chart sets %s" $key) }}{{ end -}}
+  {{- if hasKey ($v.podLabels | default dict) $key }}{{ fail (printf "podLabels: the chart sets %s" $key) }}{{ end -}}
 {{- end -}}
+{{- include "millstream.checkResources" . -}}
+{{- include "millstream.checkVolumes" . -}}
 {{- include "millstream.checkSecurity" . -}}
+{{- include "millstream.checkSchedule" . -}}
 {{- include "millstream.checkStores" . -}}
 {{- include "millstream.checkRestore" . -}}
 {{- include "millstream.checkUpgrade" . -}}
+{{- end }}
+
+{{- define "millstream.checkResources" -}}
+{{- $limits := .Values.resources.limits -}}
+{{- if lt (include "millstream.mebibytes" $limits.memory | atoi) 512 -}}
+  {{- fail "resources.limits.memory is less than the 512Mi that a node needs" -}}
+{{- end -}}
+{{- range $name, $request := .Values.resources.requests -}}
+  {{- if hasKey $limits $name -}}
+    {{- $limit := get $limits $name -}}
+    {{- if gt (include "millstream.quantity" $request | float64) (include "millstream.quantity" $limit | float64) -}}
+      {{- $why := printf "resources.requests.%s (%v) is above resources.limits.%s (%v)" $name $request $name $limit -}}
+      {{- fail (printf "%s: raise the limit, or lower the request" $why) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "millstream.checkVolumes" -}}
+{{- $volumes := concat (list "data" "tmp") (include "millstream.secrets" . | fromYaml | keys) -}}
+{{- range .Values.volumes -}}
+  {{- if has .name $volumes }}{{ fail (printf "volumes: the pod has a volume %s already: choose another name" .name) }}{{ end -}}
+  {{- $volumes = append $volumes .name -}}
+{{- end -}}
+{{- $paths := list -}}
+{{- range (include "millstream.container" . | fromYaml).volumeMounts -}}
+  {{- if not (has .name $volumes) }}{{ fail (printf "volumeMounts: the pod has no volume %s: add it to volumes" .name) }}{{ end -}}
+  {{- $path := clean .mountPath -}}
+  {{- if has $path $paths }}{{ fail (printf "volumeMounts: the pod has a mount at %s already: choose another path" $path) }}{{ end -}}
+  {{- $paths = append $paths $path -}}
+{{- end -}}
 {{- end }}
 
 {{- define "millstream.checkSecurity" -}}
@@ -41,11 +78,19 @@
 {{- end -}}
 {{- end }}
 
+{{/* A node exits at these faults. The schedule may come from the values backup, settings or env, so this looks at the variables. */}}
+{{- define "millstream.checkSchedule" -}}
+{{- $interval := include "millstream.nonzero" (list . "BACKUP_INTERVAL") -}}
+{{- $prunes := or (include "millstream.nonzero" (list . "BACKUP_KEEP")) (include "millstream.nonzero" (list . "BACKUP_KEEP_FOR")) -}}
+{{- if and (or $interval $prunes) (not .Values.backup.url) -}}
+  {{- fail "backup has a schedule, but no location: set backup.url" -}}
+{{- else if and $prunes (not $interval) -}}
+  {{- fail "backup.keep and backup.keepFor apply after scheduled backups: set backup.interval, or remove them" -}}
+{{- end -}}
+{{- end }}
+
 {{- define "millstream.checkStores" -}}
 {{- $v := .Values -}}
-{{- if and (not $v.backup.url) (or $v.backup.interval $v.backup.keep $v.backup.keepFor) -}}
-  {{- fail "backup has a schedule, but no location: set backup.url" -}}
-{{- end -}}
 {{- if and $v.s3.role $v.s3.credentialsSecret -}}
   {{- fail "s3.role and s3.credentialsSecret exclude each other" -}}
 {{- end -}}
@@ -72,9 +117,9 @@ pod, or is on the volume whose loss a backup should outlast. It takes a list: th
 {{- end -}}
 {{- $dataClaim := printf "^data-%s-[0-9]+$" (include "millstream.name" $root) -}}
 {{- range $root.Values.volumes -}}
-  {{- /* A volume without a source is an emptyDir. The claim of the StatefulSet replaces a volume with the name data. */ -}}
+  {{- /* A volume without a source is an emptyDir. */ -}}
   {{- $source := omit . "name" "emptyDir" "ephemeral" "configMap" "secret" "projected" "downwardAPI" -}}
-  {{- $ofNode := or (eq .name "data") (regexMatch $dataClaim (dig "persistentVolumeClaim" "claimName" "" .)) -}}
+  {{- $ofNode := regexMatch $dataClaim (dig "persistentVolumeClaim" "claimName" "" .) -}}
   {{- if and (eq .name $volume) $source (not $ofNode) }}true{{ end -}}
 {{- end -}}
 {{- end }}

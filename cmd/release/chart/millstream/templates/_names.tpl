@@ -18,7 +18,7 @@ app.kubernetes.io/instance: {{ include "millstream.name" . | quote }}
 {{- $root := index . 0 -}}
 {{- $labels := include "millstream.selector" $root | fromYaml -}}
 {{- $_ := set $labels "app.kubernetes.io/managed-by" $root.Release.Service -}}
-{{- range slice . 2 }}{{ $labels = merge $labels . }}{{ end -}}
+{{- range slice . 2 }}{{ $labels = merge $labels (. | default dict) }}{{ end -}}
 name: "{{ include "millstream.name" $root }}{{ index . 1 }}"
 namespace: {{ toJson $root.Release.Namespace }}
 labels: {{ toJson $labels }}
@@ -81,6 +81,16 @@ labels: {{ toJson $labels }}
 {{/* A size of the schema in MiB. */}}
 {{- define "millstream.mebibytes" -}}
 {{ mul (regexFind "^[0-9]+" . | atoi) (get (dict "Mi" 1 "Gi" 1024 "Ti" 1048576) (regexFind "[MGT]i$" .)) }}
+{{- end }}
+
+{{/* A quantity of Kubernetes, such as 500m, 1.5Gi or 2e9, in whole thousandths, which is the precision that Kubernetes keeps. */}}
+{{- define "millstream.quantity" -}}
+{{- $factors := dict "" 1 "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18
+      "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50 "Ei" 0x1p60 -}}
+{{- $number := regexFind `^\+?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][-+]?[0-9]+)?` (toString .) -}}
+{{- $factor := get $factors (trimPrefix $number (toString .)) -}}
+{{- if not (and $number $factor) }}{{ fail (printf "resources: %v is no quantity, such as 500m or 4Gi" .) }}{{ end -}}
+{{ mulf $number $factor 1000 | ceil }}
 {{- end }}
 
 {{/* Text for a container's variable or argument, in which Kubernetes would replace $(NAME) and $$. */}}

@@ -34,16 +34,29 @@ add to them, and fail rather than replace one.
 {{- end }}
 
 {{/*
+Not empty if a node gets a number or a duration other than zero for a setting. A valueFrom counts as one. It takes a list: the root, and
+the variable's name after MILLSTREAM_.
+*/}}
+{{- define "millstream.nonzero" -}}
+{{- range include "millstream.env" (index . 0) | fromYamlArray -}}
+  {{- if and (eq .name (print "MILLSTREAM_" (index $ 1))) (or .valueFrom (regexMatch "[1-9]" (toString .value))) }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
 Fails unless the values settings and env may add .variable with .text, which is empty for a valueFrom. It compares variables, since a key
 has several spellings. The locations are reserved even while they are empty, since only their own values are checked.
 */}}
 {{- define "millstream.checkVariable" -}}
 {{- $setting := and (hasPrefix "MILLSTREAM_" .variable) (trimPrefix "MILLSTREAM_" .variable) | default "" -}}
-{{- $valueOf := dict "BACKUP_URL" "backup.url" "OBJECT_STORE_URL" "objectStore.url" "LINK_SECRET" "linkSecret" "RACK" "rack" -}}
+{{- $valueOf := dict "BACKUP_URL" "backup.url" "OBJECT_STORE_URL" "objectStore.url" "LINK_SECRET" "linkSecret" "RACK" "rack"
+      "HTTP_HOSTS" "httpHosts" "POSTGRES_LISTEN" "postgres.enabled" -}}
 {{- if hasKey $valueOf $setting -}}
   {{- fail (printf "%s belongs to the chart: use its value %s" .what (get $valueOf $setting)) -}}
+{{- else if eq .variable "GOMEMLIMIT" -}}
+  {{- fail (printf "%s belongs to the chart, which sets it to three quarters of resources.limits.memory" .what) -}}
 {{- else if or (hasKey .to .variable) (eq .variable "POD_NAME") (has $setting (list "LISTEN" "SECURE" "SECURE_DIR")) -}}
-  {{- fail (printf "%s is set already, by the chart or by another value; `helm show values` lists them" .what) -}}
+  {{- fail (printf "%s is set already, by another value or by the chart, which fixes addresses and paths: remove it" .what) -}}
 {{- else if or (has $setting (list "SECURITY_ADMIN" "S3_SECRET_ACCESS_KEY")) (eq .variable "AWS_SECRET_ACCESS_KEY") -}}
   {{- if and .text (not (hasPrefix "file:" (toString .text))) -}}
     {{- fail (printf "%s could be read by whoever sees the pod: use security.adminSecret or s3.credentialsSecret" .what) -}}
@@ -66,7 +79,7 @@ has several spellings. The locations are reserved even while they are empty, sin
 {{- $_ = set .to "MILLSTREAM_HTTP_LISTEN" (printf "%s:8080" $pod) -}}
 {{- /* With any name allowed, a web page could reach the node through a forwarded port. */ -}}
 {{- $hosts := list (include "millstream.serviceHosts" .root) $pod (printf "%s.%s" $pod $v.clusterDomain) -}}
-{{- $_ = set .to "MILLSTREAM_HTTP_HOSTS" (concat $hosts $v.httpHosts | join ",") -}}
+{{- $_ = set .to "MILLSTREAM_HTTP_HOSTS" (concat $hosts ($v.httpHosts | default list) | join ",") -}}
 {{- /* Further pods join the first three, so a cluster grows without a restart. A single node would wait for the others. */ -}}
 {{- $_ = set .to "MILLSTREAM_JOIN" (include "millstream.addresses" (list .root (ternary 3 0 (ge (int $v.nodes) 3)) 7080)) -}}
 {{- with $v.external.domain -}}
@@ -114,7 +127,9 @@ MILLSTREAM_PASSWORD_FILE: /etc/millstream/admin/admin.password
 {{- range $name, $value := .settings -}}
   {{- $key := print $.above $name -}}
   {{- $variable := printf "MILLSTREAM_%s" ($key | replace "." "_" | upper) -}}
-  {{- if kindIs "map" $value -}}
+  {{- if has $name (list "true" "false") -}}
+    {{- fail (printf "settings: %s is no setting: YAML reads a key such as off as a boolean, so write \"off\" in quotes" $key) -}}
+  {{- else if kindIs "map" $value -}}
     {{- include "millstream.settingVariables" (dict "settings" $value "above" (print $key ".") "to" $.to) -}}
   {{- else -}}
     {{- include "millstream.checkVariable" (dict "what" (print "settings: " $key) "variable" $variable "text" $value "to" $.to) -}}

@@ -9,5 +9,6 @@ spec:
   issuerRef: {{ toJson .Values.security.issuer }}
   usages: [digital signature, key encipherment, server auth]
   {{- /* localhost is for kubectl port-forward. */}}
-  dnsNames: {{ concat (include "millstream.certificateHosts" . | splitList ",") .Values.httpHosts (list "localhost") | uniq | toJson }}
+  {{- $hosts := include "millstream.certificateHosts" . | splitList "," }}
+  dnsNames: {{ concat $hosts (.Values.httpHosts | default list) (list "localhost") | uniq | toJson }}
 {{- end }}

@@ -28,12 +28,12 @@ spec:
     metadata:
       # The services and the disruption budget must not select this pod.
       {{- $labels := dict "app.kubernetes.io/name" "millstream-scale-down-check" "app.kubernetes.io/instance" $name }}
-      labels: {{ merge $labels .Values.podLabels | toJson }}
-      annotations: {{ toJson .Values.podAnnotations }}
+      labels: {{ merge $labels (.Values.podLabels | default dict) | toJson }}
+      annotations: {{ .Values.podAnnotations | default dict | toJson }}
     spec:
       {{- include "millstream.pod" . | nindent 6 }}
       restartPolicy: Never
-      {{- with pick .Values.affinity "nodeAffinity" }}
+      {{- with pick (.Values.affinity | default dict) "nodeAffinity" }}
       affinity: {{ toJson . }}
       {{- end }}
       containers:

@@ -5,6 +5,6 @@ kind: ServiceAccount
 metadata:
   {{- $metadata := include "millstream.metadata" (list . "") | fromYaml }}
   {{- set $metadata "name" (include "millstream.serviceAccount" .) | toYaml | nindent 2 }}
-  annotations: {{ toJson .Values.serviceAccount.annotations }}
+  annotations: {{ .Values.serviceAccount.annotations | default dict | toJson }}
 automountServiceAccountToken: false
 {{- end }}

@@ -42,7 +42,7 @@ kind: Service
 metadata:
   {{- include "millstream.metadata" (list $ (printf "-%d" $i)) | nindent 2 }}
   {{- $hostname := dict "external-dns.alpha.kubernetes.io/hostname" (printf "%s-%d.%s" $name $i $.Values.external.domain) }}
-  annotations: {{ merge $hostname $.Values.external.annotations | toJson }}
+  annotations: {{ merge $hostname ($.Values.external.annotations | default dict) | toJson }}
 spec:
   type: LoadBalancer
   # A pod may lead partitions while others of its replicas still catch up.

@@ -3,6 +3,7 @@
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.security.enabled -}}
 {{- /* The way back to an image without the command needs no hold: the cluster has stored it. */ -}}
 {{- $hold := and .Values.upgrade.hold (not (include "millstream.earlyImage" .)) -}}
+{{- $affinity := .Values.affinity | default dict -}}
 {{- $annotations := dict -}}
 {{- if not .Values.monitoring.serviceMonitor.enabled -}}
   {{- $annotations = dict "prometheus.io/scrape" "true" "prometheus.io/port" "8080" -}}
@@ -23,8 +24,8 @@ spec:
     matchLabels: {{ toJson $selector }}
   template:
     metadata:
-      labels: {{ merge (dict) $selector .Values.podLabels | toJson }}
-      annotations: {{ merge (dict) .Values.podAnnotations $annotations | toJson }}
+      labels: {{ merge (dict) $selector (.Values.podLabels | default dict) | toJson }}
+      annotations: {{ merge (dict) (.Values.podAnnotations | default dict) $annotations | toJson }}
     spec:
       {{- include "millstream.pod" . | nindent 6 }}
       serviceAccountName: {{ include "millstream.serviceAccount" . | toJson }}
@@ -38,11 +39,11 @@ spec:
         - {{ set (deepCopy .) "labelSelector" (.labelSelector | default (dict "matchLabels" $selector)) | toJson }}
         {{- end }}
       affinity:
-        {{- with omit .Values.affinity "podAntiAffinity" }}
+        {{- with omit $affinity "podAntiAffinity" }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-        {{- if hasKey .Values.affinity "podAntiAffinity" }}
-        podAntiAffinity: {{ toJson .Values.affinity.podAntiAffinity }}
+        {{- if hasKey $affinity "podAntiAffinity" }}
+        podAntiAffinity: {{ toJson $affinity.podAntiAffinity }}
         {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
