@@ -179,16 +179,21 @@ func TestMaskPatternOnEncodedBytes(t *testing.T) {
 	}
 }
 
-// Goal: a pattern masks bytes that are text, also if it matches parts of their encoding, and else the encoding itself.
+// Goal: a pattern masks bytes that are text, also if it matches parts of their encoding. A mask of the whole encoding stands.
 func TestMaskPatternOnEncodedText(t *testing.T) {
-	const row = `{"h":"ff10ab","b":"c3NuIDEyMzQ1Njc4OQ=="}` // ssn 123456789
-	for regex, want := range map[string]string{
-		`.+`:  `{"h":"-","b":"LQ=="}`,
-		`\d+`: `{"h":"ff-ab","b":"c3NuIC0="}`,
+	const ssn = `"c3NuIDEyMzQ1Njc4OQ=="` // ssn 123456789
+	for _, c := range []struct{ regex, kind, value, want, wantKind string }{
+		{`\d+`, "bytes", ssn, `"c3NuIC0="`, "bytes"},
+		{`.+`, "bytes", ssn, `"-"`, ""},
+		{`^.+`, "bytes", `"YQpzZWNyZXQ="`, `"-"`, ""}, // two lines
+		{`.+`, "hex", `"ff10ab"`, `"-"`, ""},
+		{`A`, "hex", `"4A6F"`, `"4-6F"`, ""},
+		{`x`, "hex", `"4A6F"`, `"4A6F"`, "hex"},
+		{`.+`, "bytes", `[` + ssn + `,"/xCr",null]`, `["LQ==","LQ==",null]`, "bytes"},
 	} {
-		v, types := headerAfter(t, "MaskPattern ; replacement=- ; regex="+regex, row, change.HeaderTypes, `{"b":"bytes","h":"hex"}`)
-		if got := string(data.AppendJSON(nil, v)); got != want || types != `{"b":"bytes"}` {
-			t.Errorf("%s: got %s with %s, want %s", regex, got, types, want)
+		v, types := headerAfter(t, "MaskPattern ; replacement=- ; regex="+c.regex, `{"b":`+c.value+`}`, change.HeaderTypes, `{"b":"`+c.kind+`"}`)
+		if got := string(data.AppendJSON(nil, v)); got != `{"b":`+c.want+`}` || (types != "") != (c.wantKind != "") {
+			t.Errorf("%s on %s: got %s with %s, want %s as %q", c.regex, c.value, got, types, c.want, c.wantKind)
 		}
 	}
 }

@@ -2,12 +2,14 @@ package transform
 
 // In plain JSON, the bytes of a captured column are base64 or hex text. Most patterns of MaskPattern find nothing in that, or only parts,
 // and the sink would decode what should have been masked. So the step runs once more on the decoded columns. Where it finds something
-// there, that result counts. Otherwise the result for the encoded text does: a pattern such as .+ also masks bytes that are no text.
+// there, that result counts, unless the first run has masked the whole encoding: a pattern such as .+ does, and also hides bytes that are
+// no text.
 
 import (
 	"encoding/base64"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/connect"
@@ -46,20 +48,22 @@ func (t *tracer) maskEncoded(step connect.Step, was, r *connect.Record, of func(
 			continue
 		}
 		tree, _ := treeAt(*of(&probe), c.path)
-		if text := decodeText(tree, c.kind); !hasBytes(tree) && hasBytes(text) {
+		masked, _ := treeAt(*of(r), c.path)
+		if text := decodeText(tree, c.kind); !hasBytes(tree) && hasBytes(text) && !hides(masked, tree) {
 			*of(&probe), decoded = withTree(*of(&probe), c.path, text), append(decoded, c)
 		}
 	}
 	if decoded == nil {
 		return nil
 	}
+	unmasked := *of(&probe)
 	if _, err := step(&probe); err != nil {
 		return err
 	}
 	for _, c := range decoded {
 		tree, _ := treeAt(*of(&probe), c.path)
-		tree = encodeBytes(tree, c.kind)
-		if old, _ := treeAt(*of(was), c.path); !sameTree(old, tree) {
+		if old, _ := treeAt(unmasked, c.path); !sameTree(old, tree) {
+			tree = encodeBytes(tree, old, c.kind)
 			*of(was), *of(r) = withTree(*of(was), c.path, tree), withTree(*of(r), c.path, tree)
 		}
 	}
@@ -78,13 +82,39 @@ func decodeText(tree any, kind string) any {
 	})
 }
 
-func encodeBytes(tree any, kind string) any {
-	return mapElements(tree, func(element any) any {
-		if b, isBytes := element.([]byte); isBytes {
-			return encodedBytes[kind].encode(b)
+// encodeBytes undoes decodeText after a mask. An array has one type, so the mask of an element that stayed encoded is encoded too.
+func encodeBytes(tree, unmasked any, kind string) any {
+	switch tree := tree.(type) {
+	case []byte:
+		return encodedBytes[kind].encode(tree)
+	case string:
+		if tree != unmasked {
+			return encodedBytes[kind].encode([]byte(tree))
 		}
-		return element
-	})
+	case []any:
+		out := make([]any, len(tree))
+		for i := range tree {
+			out[i] = encodeBytes(tree[i], unmasked.([]any)[i], kind) // MaskPattern keeps the shape
+		}
+		return out
+	}
+	return tree
+}
+
+// hides reports whether a mask has left no group of four characters of an encoded string, which would still decode.
+func hides(masked, encoded any) bool {
+	const longestMask = 1024 // bounds the search
+	mask, _ := masked.(string)
+	text, isText := encoded.(string)
+	if !isText || text == "" || len(mask) > longestMask {
+		return false
+	}
+	for i := 0; i < len(text); i += 4 {
+		if group := text[i:min(i+4, len(text))]; strings.Contains(mask, group) {
+			return false
+		}
+	}
+	return true
 }
 
 // hasBytes also looks at the elements of an array.
