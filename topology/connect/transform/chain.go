@@ -2,6 +2,7 @@ package transform
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,7 @@ type link struct {
 	moves          mover // nil unless it moves them
 	assignments    []assignment
 	masked         func(*connect.Record) *data.Value // the side that MaskPattern masks, or nil
+	pattern        *regexp.Regexp                    // its custom one, or nil
 	isExpr, routes bool                              // routes: an expression chooses the topic
 }
 
@@ -137,7 +139,9 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 	if len(more) == 0 {
 		c = trimmed(kind.Keys, c)
 		l.moves, l.assignments = moverOf(kind.Name, c), assignmentsOf(kind.Name, c)
-		l.masked = maskedSide(kind.Name)
+		if l.masked = maskedSide(kind.Name); l.masked != nil && c["regex"] != "" {
+			l.pattern, _ = compileRegex(c["regex"]) // New has compiled it
+		}
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 	}
 	return l, append(problems, more...)

@@ -189,7 +189,10 @@ func TestMaskPatternOnEncodedText(t *testing.T) {
 		{`.+`, "hex", `"ff10ab"`, `"-"`, ""},
 		{`A`, "hex", `"4A6F"`, `"4-6F"`, ""},
 		{`x`, "hex", `"4A6F"`, `"4A6F"`, "hex"},
-		{`.+`, "bytes", `[` + ssn + `,"/xCr",null]`, `["LQ==","LQ==",null]`, "bytes"},
+		{`.+`, "bytes", `[` + ssn + `,"/xCr",null]`, `["-","-",null]`, ""},
+		{`\d+`, "bytes", `[` + ssn + `,"/w12",null]`, `["c3NuIC0=","/w12",null]`, "bytes"},
+		{`\d+`, "bytes", `"bm8gZGlnaXRzIGhlcmU="`, `"bm8gZGlnaXRzIGhlcmU="`, "bytes"}, // no digits here
+		{`M`, "bytes", `"MQ=="`, `"MQ=="`, "bytes"},
 	} {
 		v, types := headerAfter(t, "MaskPattern ; replacement=- ; regex="+c.regex, `{"b":`+c.value+`}`, change.HeaderTypes, `{"b":"`+c.kind+`"}`)
 		if got := string(data.AppendJSON(nil, v)); got != `{"b":`+c.want+`}` || (types != "") != (c.wantKind != "") {

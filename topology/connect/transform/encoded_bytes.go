@@ -1,16 +1,19 @@
 package transform
 
-// In plain JSON, the bytes of a captured column are base64 or hex text. Most patterns of MaskPattern find nothing in that, or only parts,
-// and the sink would decode what should have been masked. So the step runs once more on the decoded columns. Where it finds something
-// there, that result counts, unless the first run has masked the whole encoding: a pattern such as .+ does, and also hides bytes that are
-// no text.
+// In plain JSON, the bytes of a captured column are base64 or hex text. MaskPattern would miss what is in them, and damage the encoding
+// where that happens to match. So the step runs once more on the decoded columns, and its result there counts:
+//
+//	regex=\d+   "c3NuIDEyMw==" (ssn 123)   the base64 of "ssn " and the mask
+//	regex=\d+   "bm8=" (no)                unchanged
+//	regex=.+    any                        the mask, as text: one of the whole encoding stands, and also hides bytes that are no text
+//
+// Users choose hex in order to work on that text, so a mask of a part of it stands too, unless the bytes have a match.
 
 import (
 	"encoding/base64"
 	"encoding/hex"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -31,15 +34,15 @@ func (t *tracer) mask(l *link, r *connect.Record, former *data.Value) (keep bool
 	if keep, err = l.step(r); !keep {
 		return false, err
 	}
-	err = t.maskEncoded(l.step, &was, r, l.masked)
+	err = t.maskEncoded(l, &was, r)
 	*former = was.Value
 	return err == nil, err
 }
 
-// maskEncoded follows a step of MaskPattern, which has made r of was. of returns the side that it masks. A column in whose bytes the step
-// finds something is replaced in both records, so that it keeps its type.
-func (t *tracer) maskEncoded(step connect.Step, was, r *connect.Record, of func(*connect.Record) *data.Value) error {
-	probe, decoded := *was, []trace(nil)
+// maskEncoded follows a step of MaskPattern, which has made r of was. A column whose bytes it masks is replaced in both records, so that
+// it keeps its type.
+func (t *tracer) maskEncoded(l *link, was, r *connect.Record) error {
+	probe, of, decoded := *was, l.masked, []trace(nil)
 	for _, c := range t.traces {
 		if isKey := of(r) == &r.Key; isKey {
 			c.path = []string{c.name}
@@ -48,33 +51,45 @@ func (t *tracer) maskEncoded(step connect.Step, was, r *connect.Record, of func(
 			continue
 		}
 		tree, _ := treeAt(*of(&probe), c.path)
-		masked, _ := treeAt(*of(r), c.path)
-		if text := decodeText(tree, c.kind); !hasBytes(tree) && hasBytes(text) && !hides(masked, tree) {
-			*of(&probe), decoded = withTree(*of(&probe), c.path, text), append(decoded, c)
+		if plain := decodeBytes(tree, c.kind); !hasBytes(tree) && hasBytes(plain) && !l.matchesAll(tree) {
+			*of(&probe), decoded = withTree(*of(&probe), c.path, plain), append(decoded, c)
 		}
 	}
 	if decoded == nil {
 		return nil
 	}
 	unmasked := *of(&probe)
-	if _, err := step(&probe); err != nil {
+	if _, err := l.step(&probe); err != nil {
 		return err
 	}
 	for _, c := range decoded {
 		tree, _ := treeAt(*of(&probe), c.path)
 		if old, _ := treeAt(unmasked, c.path); !sameTree(old, tree) {
-			tree = encodeBytes(tree, old, c.kind)
+			tree = encodeBytes(tree, c.kind)
 			*of(was), *of(r) = withTree(*of(was), c.path, tree), withTree(*of(r), c.path, tree)
+		} else if c.kind != "hex" {
+			original, _ := treeAt(*of(was), c.path)
+			*of(r) = withTree(*of(r), c.path, original)
 		}
 	}
 	return nil
 }
 
-// decodeText replaces encoded strings by their bytes, if those are UTF-8.
-func decodeText(tree any, kind string) any {
+// matchesAll reports whether the custom pattern of MaskPattern leaves nothing of an encoded string, or of the elements of an array.
+func (l *link) matchesAll(tree any) bool {
+	switch tree := tree.(type) {
+	case string:
+		return l.pattern != nil && strings.Trim(l.pattern.ReplaceAllLiteralString(tree, ""), "+/=") == ""
+	case []any:
+		return !slices.ContainsFunc(tree, func(element any) bool { return !l.matchesAll(element) })
+	}
+	return true
+}
+
+func decodeBytes(tree any, kind string) any {
 	return mapElements(tree, func(element any) any {
 		if text, isText := element.(string); isText {
-			if b, err := encodedBytes[kind].decode(text); err == nil && utf8.Valid(b) {
+			if b, err := encodedBytes[kind].decode(text); err == nil {
 				return b
 			}
 		}
@@ -82,39 +97,13 @@ func decodeText(tree any, kind string) any {
 	})
 }
 
-// encodeBytes undoes decodeText after a mask. An array has one type, so the mask of an element that stayed encoded is encoded too.
-func encodeBytes(tree, unmasked any, kind string) any {
-	switch tree := tree.(type) {
-	case []byte:
-		return encodedBytes[kind].encode(tree)
-	case string:
-		if tree != unmasked {
-			return encodedBytes[kind].encode([]byte(tree))
+func encodeBytes(tree any, kind string) any {
+	return mapElements(tree, func(element any) any {
+		if b, isBytes := element.([]byte); isBytes {
+			return encodedBytes[kind].encode(b)
 		}
-	case []any:
-		out := make([]any, len(tree))
-		for i := range tree {
-			out[i] = encodeBytes(tree[i], unmasked.([]any)[i], kind) // MaskPattern keeps the shape
-		}
-		return out
-	}
-	return tree
-}
-
-// hides reports whether a mask has left no group of four characters of an encoded string, which would still decode.
-func hides(masked, encoded any) bool {
-	const longestMask = 1024 // bounds the search
-	mask, _ := masked.(string)
-	text, isText := encoded.(string)
-	if !isText || text == "" || len(mask) > longestMask {
-		return false
-	}
-	for i := 0; i < len(text); i += 4 {
-		if group := text[i:min(i+4, len(text))]; strings.Contains(mask, group) {
-			return false
-		}
-	}
-	return true
+		return element
+	})
 }
 
 // hasBytes also looks at the elements of an array.
