@@ -2,7 +2,6 @@ package transform
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -26,8 +25,7 @@ type link struct {
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
 	assignments    []assignment
-	masked         func(*connect.Record) *data.Value // the side that MaskPattern masks, or nil
-	pattern        *regexp.Regexp                    // its custom one, or nil
+	masked         func(*connect.Record) *data.Value // the side in which MaskPattern decodes bytes, or nil
 	isExpr, routes bool                              // routes: an expression chooses the topic
 }
 
@@ -139,8 +137,8 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 	if len(more) == 0 {
 		c = trimmed(kind.Keys, c)
 		l.moves, l.assignments = moverOf(kind.Name, c), assignmentsOf(kind.Name, c)
-		if l.masked = maskedSide(kind.Name); l.masked != nil && c["regex"] != "" {
-			l.pattern, _ = compileRegex(c["regex"]) // New has compiled it
+		if side := maskedSide(kind.Name); side != nil && !masksEverything(c) {
+			l.masked = side
 		}
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 	}

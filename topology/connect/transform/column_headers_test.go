@@ -192,6 +192,10 @@ func TestMaskPatternOnEncodedText(t *testing.T) {
 		{`.+`, "bytes", `[` + ssn + `,"/xCr",null]`, `["-","-",null]`, ""},
 		{`\d+`, "bytes", `[` + ssn + `,"/w12",null]`, `["c3NuIC0=","/w12",null]`, "bytes"},
 		{`\d+`, "bytes", `"bm8gZGlnaXRzIGhlcmU="`, `"bm8gZGlnaXRzIGhlcmU="`, "bytes"}, // no digits here
+		{`\d+`, "bytes", `"1234"`, `"1234"`, "bytes"},
+		{`[A-Za-z]+`, "bytes", `"MTI="`, `"MTI="`, "bytes"},                           // 12
+		{`[A-Za-z]+`, "bytes", `"YWJj"`, `"LQ=="`, "bytes"},                           // abc
+		{`^(.*).{4}$ ; replacement=$1`, "bytes", `"c3NuIDEyMw=="`, `"c3Nu"`, "bytes"}, // ssn 123
 		{`M`, "bytes", `"MQ=="`, `"MQ=="`, "bytes"},
 	} {
 		v, types := headerAfter(t, "MaskPattern ; replacement=- ; regex="+c.regex, `{"b":`+c.value+`}`, change.HeaderTypes, `{"b":"`+c.kind+`"}`)

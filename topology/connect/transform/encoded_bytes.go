@@ -5,7 +5,7 @@ package transform
 //
 //	regex=\d+   "c3NuIDEyMw==" (ssn 123)   the base64 of "ssn " and the mask
 //	regex=\d+   "bm8=" (no)                unchanged
-//	regex=.+    any                        the mask, as text: one of the whole encoding stands, and also hides bytes that are no text
+//	regex=.+    any                        the mask, as text: such a pattern needs no decoding, and also hides bytes that are no text
 //
 // Users choose hex in order to work on that text, so a mask of a part of it stands too, unless the bytes have a match.
 
@@ -51,7 +51,7 @@ func (t *tracer) maskEncoded(l *link, was, r *connect.Record) error {
 			continue
 		}
 		tree, _ := treeAt(*of(&probe), c.path)
-		if plain := decodeBytes(tree, c.kind); !hasBytes(tree) && hasBytes(plain) && !l.matchesAll(tree) {
+		if plain := decodeBytes(tree, c.kind); !hasBytes(tree) && hasBytes(plain) {
 			*of(&probe), decoded = withTree(*of(&probe), c.path, plain), append(decoded, c)
 		}
 	}
@@ -75,15 +75,16 @@ func (t *tracer) maskEncoded(l *link, was, r *connect.Record) error {
 	return nil
 }
 
-// matchesAll reports whether the custom pattern of MaskPattern leaves nothing of an encoded string, or of the elements of an array.
-func (l *link) matchesAll(tree any) bool {
-	switch tree := tree.(type) {
-	case string:
-		return l.pattern != nil && strings.Trim(l.pattern.ReplaceAllLiteralString(tree, ""), "+/=") == ""
-	case []any:
-		return !slices.ContainsFunc(tree, func(element any) bool { return !l.matchesAll(element) })
+// masksEverything reports whether MaskPattern replaces any encoding as a whole. It goes by the settings, because a narrow pattern can
+// match the whole of a short value by chance.
+func masksEverything(c connect.Config) bool {
+	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+	re, err := compileRegex(c["regex"])
+	if keepsGroups := strings.Contains(c["replacement"], "$"); err != nil || keepsGroups {
+		return false
 	}
-	return true
+	leavesPart := func(text string) bool { return re.ReplaceAllLiteralString(text, "") != "" }
+	return !slices.ContainsFunc([]string{"00", "AA==", strings.Repeat(alphabet, 20)}, leavesPart)
 }
 
 func decodeBytes(tree any, kind string) any {
