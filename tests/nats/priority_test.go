@@ -39,6 +39,12 @@ func (c clients) awaitWaiting(n int) {
 	c.awaitInfo(strconv.Itoa(n)+" pulls wait", func(info *jetstream.ConsumerInfo) bool { return info.NumWaiting == n })
 }
 
+// awaitPending precedes a pull that does not wait: nats-server tells its consumers of a message after it has acknowledged the publish.
+func (c clients) awaitPending(n int) {
+	c.Helper()
+	c.awaitInfo(strconv.Itoa(n)+" messages are pending", func(info *jetstream.ConsumerInfo) bool { return info.NumPending == uint64(n) })
+}
+
 // moveConsumer gives the consumer another leader, if there is one.
 func (c clients) moveConsumer() {
 	c.Helper()
@@ -104,6 +110,7 @@ const noWait = `,"no_wait":true`
 func briefOverflowPulls(c clients) {
 	c.makeWithPolicy(jetstream.PriorityPolicyOverflow, 0)
 	c.publish("1", "2", "3")
+	c.awaitPending(3)
 	c.expect(c.pullIn(1, 9, noWait+`,"min_pending":4`), "404 No Messages")
 	c.expect(c.pullIn(2, 9, noWait+`,"min_pending":2`), "1", "2")
 	c.awaitWaiting(0)
@@ -122,6 +129,7 @@ func briefStandbyPull(c clients) {
 func briefWorsePull(c clients) {
 	c.makeWithPolicy(jetstream.PriorityPolicyPrioritized, 0)
 	c.publish("1")
+	c.awaitPending(1)
 	c.expect(c.pullIn(1, 2, noWait+`,"priority":5`), "1")
 	c.awaitWaiting(0)
 }
