@@ -4,7 +4,7 @@ package matrix
 
 import (
 	"context"
-	"fmt"
+	"crypto/rand"
 
 	"github.com/nats-io/nats.go/jetstream"
 )
@@ -66,7 +66,7 @@ func (s *sourced) copyOnly(filter string) error {
 }
 
 func (s *sourced) send(ctx context.Context, i item) error {
-	_, err := s.js.Publish(ctx, s.name+"."+i.key(), i.text(), jetstream.WithMsgID(fmt.Sprint(i.ID)))
+	_, err := s.js.Publish(ctx, s.name+"."+i.key(), i.text(), jetstream.WithMsgID(rand.Text())) // an item that is sent twice is stored twice
 	return err
 }
 
