@@ -196,6 +196,7 @@ func TestMaskPatternOnEncodedText(t *testing.T) {
 		{`[A-Za-z]+`, "bytes", `"MTI="`, `"MTI="`, "bytes"},                           // 12
 		{`[A-Za-z]+`, "bytes", `"YWJj"`, `"LQ=="`, "bytes"},                           // abc
 		{`^(.*).{4}$ ; replacement=$1`, "bytes", `"c3NuIDEyMw=="`, `"c3Nu"`, "bytes"}, // ssn 123
+		{`.+ ; replacement=\$`, "bytes", `"/xCr"`, `"$"`, ""},
 		{`M`, "bytes", `"MQ=="`, `"MQ=="`, "bytes"},
 	} {
 		v, types := headerAfter(t, "MaskPattern ; replacement=- ; regex="+c.regex, `{"b":`+c.value+`}`, change.HeaderTypes, `{"b":"`+c.kind+`"}`)

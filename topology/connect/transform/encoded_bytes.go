@@ -80,7 +80,8 @@ func (t *tracer) maskEncoded(l *link, was, r *connect.Record) error {
 func masksEverything(c connect.Config) bool {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 	re, err := compileRegex(c["regex"])
-	if keepsGroups := strings.Contains(c["replacement"], "$"); err != nil || keepsGroups {
+	withoutEscapes := strings.NewReplacer(`\\`, "", `\$`, "").Replace(c["replacement"])
+	if keepsGroups := strings.Contains(withoutEscapes, "$"); err != nil || keepsGroups {
 		return false
 	}
 	leavesPart := func(text string) bool { return re.ReplaceAllLiteralString(text, "") != "" }
