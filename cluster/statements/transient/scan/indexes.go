@@ -21,9 +21,9 @@ import (
 const DatabasePrefix = "sql-index:"
 
 const (
-	// Indexes leave this much of the volume free, which is more than tasks need.
+	// See bytesToLeave.
 	leastFreeBytes = 256 << 20
-	leastFreeShare = 25
+	maxMarginBytes = 1 << 30
 	// An index that cannot be written is not tried for leastSuspension, and restFactor times the work that was lost.
 	leastSuspension = time.Minute
 	restFactor      = 10
@@ -165,10 +165,17 @@ func (x *Indexes) newDatabase() *database {
 
 func (x *Indexes) checkDisk() error {
 	free, total, err := x.States.Space()
-	if need := leastFreeBytes + total/leastFreeShare; err == nil && free < need {
+	if need := bytesToLeave(total); err == nil && free < need {
 		return fmt.Errorf("%d bytes are free on the data volume, and indexes leave %d", free, need)
 	}
 	return err
+}
+
+// bytesToLeave is what indexes leave free: the 2 % of a volume at which tasks stop writing, and a margin, so that indexes yield first.
+// The margin is bounded, or a large volume would lose its indexes with many gigabytes to spare.
+func bytesToLeave(volumeBytes int64) int64 {
+	forTasks := volumeBytes / 50
+	return forTasks + min(forTasks, maxMarginBytes) + leastFreeBytes
 }
 
 // write applies rows by which the entries grow.

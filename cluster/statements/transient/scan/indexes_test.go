@@ -279,3 +279,13 @@ func FuzzEntry(f *testing.F) {
 		}
 	})
 }
+
+// Goal: indexes yield before tasks do, and stay on a large volume that has gigabytes to spare. Method: the manual's figures.
+func TestBytesToLeave(t *testing.T) {
+	t.Parallel()
+	for volume, want := range map[int64]int64{0: 256 << 20, 5000 << 20: 456 << 20, 250 << 30: 5<<30 + 1280<<20} {
+		if got := bytesToLeave(volume); got != want {
+			t.Errorf("indexes leave %d of %d bytes, want %d", got, volume, want)
+		}
+	}
+}
