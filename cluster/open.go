@@ -163,6 +163,7 @@ func (m *Member) openBroker() (err error) {
 		Settle: m.metadata.CatchUp, Apps: m.apps, Runs: m.apps.Runs, Hosted: m.appStatus, Damage: m.Damage, Traffic: m.traffic,
 		PendingLosses: m.repairs.Pending, LeaderOf: m.peers.Leader, CheckStore: m.remote.Tiering.Check, Validator: m.schemas.Validator,
 		DecompressedBytes: m.memory.Plan.Decompressed(record.MaxDecompressedBytes), BackupsInStore: backupsInStore(m.config),
+		JoinAddresses: len(m.config.Join),
 	})
 	var others *actors.System
 	if m.cluster = m.broker; m.config.linked() {

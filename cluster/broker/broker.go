@@ -108,6 +108,8 @@ type Config struct {
 	CheckStore func(timeout time.Duration, done func(error))
 	// BackupsInStore is passed on in each Overview.
 	BackupsInStore bool
+	// JoinAddresses is how many addresses the node's setting join has.
+	JoinAddresses int
 	// Shortage returns an error while the node is nearly out of memory. May be nil.
 	Shortage func() error
 

@@ -29,9 +29,12 @@ type Overview struct {
 	StoreProblem string
 	// BackupsInStore is true if scheduled backups go to the bucket or folder of tiered topics.
 	BackupsInStore bool `json:"-"`
+	// AloneOf is the number of addresses in this node's setting join, if there are several and the cluster never had another node.
+	AloneOf int `json:",omitzero"`
 
 	Restoring Topics             `json:",omitzero"` // they serve nothing yet, and are in no other count
-	Fragile   Topics             // topics that one node failure would stop, even with all nodes healthy
+	Reduced   Topics             `json:",omitzero"` // topics that lack replicas which they had before a restore or a recovery
+	Fragile   Topics             // other topics that one node failure would stop, even with all nodes healthy
 	OneRack   Topics             // topics with a partition's majority in one of several racks
 	Cut       [2]record.MemberID // two nodes that cannot reach each other; zero for none
 	Balancer  placement.Balancer
@@ -51,7 +54,7 @@ func (o *Overview) Only(sees func(topic string) bool) {
 	hiddenMove := func(m Move) bool { return !sees(m.Topic) }
 	o.Troubled = slices.DeleteFunc(o.Troubled, func(p PartitionState) bool { return !sees(p.Topic) })
 	o.Losses = slices.DeleteFunc(o.Losses, func(l Loss) bool { return !sees(l.Topic) })
-	o.Restoring.Names = slices.DeleteFunc(o.Restoring.Names, hidden)
+	o.Restoring.Names, o.Reduced.Names = slices.DeleteFunc(o.Restoring.Names, hidden), slices.DeleteFunc(o.Reduced.Names, hidden)
 	o.Fragile.Names, o.OneRack.Names = slices.DeleteFunc(o.Fragile.Names, hidden), slices.DeleteFunc(o.OneRack.Names, hidden)
 	o.Stalled, o.Blocked = slices.DeleteFunc(o.Stalled, hiddenMove), slices.DeleteFunc(o.Blocked, hiddenMove)
 	for i := range o.States {
@@ -198,6 +201,9 @@ func (b *Broker) overview(who Who, heard controller.MembersListed, err error, pr
 		heard.Voters = b.Quorum(who).Voters
 		heard.InSync = heard.Voters
 	}
+	if b.c.JoinAddresses > 1 && t.NodesEver() == 1 {
+		s.AloneOf = b.c.JoinAddresses
+	}
 	s.Losses, s.LossesTotal = openLosses(t)
 	s.States = make([]MemberState, len(s.Members))
 	for i, m := range s.Members {
@@ -286,7 +292,11 @@ func (s *overviewBuilder) topic(t *placement.Topic, leaderOf func(record.TopicPa
 		}
 		s.Count(is)
 	}
-	if fragile && len(s.Members) > 1 {
+	// A node without a link is meant to be alone, and internal topics follow the size of the cluster.
+	lacksReplicas := func(p placement.Partition) bool { return len(p.Replicas) < t.RestoreReplicas }
+	if s.t.Joinable() && !t.Internal && slices.ContainsFunc(t.Partitions, lacksReplicas) {
+		s.Reduced.add(t.Name)
+	} else if fragile && len(s.Members) > 1 {
 		s.Fragile.add(t.Name)
 	}
 	if oneRack {

@@ -5,7 +5,8 @@
 //	broker.Overview, a node → Needed → why it must not be stopped now
 //
 // Invariants:
-//   - In a cluster of several nodes, all checks are ok only if Needed finds no reason for any node. A working single node is ok.
+//   - In a cluster of several nodes, all checks are ok only if Needed finds no reason for any node. A working single node is ok,
+//     unless it is meant to have others.
 //   - One cause is one finding, with one remedy. What follows from it is appended to its text, and may raise its level.
 //   - A node whose build does not report something is taken to be well in that respect.
 //

@@ -46,6 +46,7 @@ var findings = []struct {
 	{Warning, "has not finished a write for 3s", func(o *broker.Overview) { o.States[1].Report.Stalled = 3 * time.Second }},
 	{Warning, "do not reach each other", func(o *broker.Overview) { o.Cut = [2]record.MemberID{1, 2} }},
 	{Warning, "cannot do without a single one", func(o *broker.Overview) { o.Fragile.Total = 1 }},
+	{Warning, "1 topic with fewer replicas than before", func(o *broker.Overview) { o.Reduced.Total = 1 }},
 	{Warning, "in one rack", func(o *broker.Overview) { o.OneRack.Total = 1 }},
 	{Warning, "1 move without progress", func(o *broker.Overview) { o.StalledTotal = 1 }},
 	{Warning, "node 3 cannot be spared", func(o *broker.Overview) { o.States[2].Critical = 1 }},

@@ -141,7 +141,7 @@ func (j *checker) disk(m *broker.Member, r placement.Report) {
 		level, remedy = Bad, "ask millstream doctor"
 	} else if !j.led() {
 		remedy = "ask millstream doctor" // an empty node cannot join now, and this one's data may be needed for a majority
-	} else if !j.othersWhole(m.ID) || j.Fragile.Total > 0 {
+	} else if !j.othersWhole(m.ID) || j.Fragile.Total+j.Reduced.Total > 0 {
 		remedy = "ask millstream doctor, and keep its data directory, which may have the last copy of some records"
 	}
 	if r.Broken != "" {

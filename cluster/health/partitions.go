@@ -109,6 +109,7 @@ func (j *checker) damage() {
 
 // placement checks where replicas are placed, whether or not they are in sync.
 func (j *checker) placement() {
+	j.size()
 	if f := j.Fragile; f.Total > 0 {
 		j.say(Warning, "copies", "millstream topic alter TOPIC --replicas 3; keep min.insync.replicas below the number of replicas",
 			"%s cannot do without a single one of their replicas%s", count(f.Total, "topic"), some(f.Names, f.Total))
@@ -116,5 +117,17 @@ func (j *checker) placement() {
 	if r := j.OneRack; r.Total > 0 {
 		j.say(Warning, "racks", "with three racks or more the balancer spreads them: millstream cluster balance status",
 			"%s with the majority of a partition in one rack%s", count(r.Total, "topic"), some(r.Names, r.Total))
+	}
+}
+
+// size warns while the cluster is smaller than it is meant to be, as after a restore that the other nodes have not joined yet.
+func (j *checker) size() {
+	const wait = "start the other nodes, and wait until they have joined and copied the replicas; "
+	if r := j.Reduced; r.Total > 0 {
+		j.say(Warning, "copies", wait+"to keep fewer, for each topic: millstream topic alter TOPIC --replicas N",
+			"%s with fewer replicas than before the restore or recovery%s", count(r.Total, "topic"), some(r.Names, r.Total))
+	} else if j.AloneOf > 0 {
+		j.say(Warning, "copies", wait+"to keep one node, restart it without the setting join",
+			"node %d is the only node, but its setting join has %d addresses", j.Self, j.AloneOf)
 	}
 }

@@ -220,7 +220,8 @@ func (b *behind) Overview(_ who, _ when, done func(broker.Overview)) {
 		Losses:   []broker.Loss{{Topic: "secret"}},
 		Troubled: []broker.PartitionState{{PartitionName: bothPartitions[1]}}, Stalled: slices.Clone(bothMoves), Blocked: slices.Clone(bothMoves),
 		Fragile: broker.Topics{Names: []string{"secret"}}, OneRack: broker.Topics{Names: []string{"secret"}},
-		States: []broker.MemberState{{Critical: 1, FirstCritical: bothPartitions[1]}}, Err: b.do("Overview", nil),
+		Reduced: broker.Topics{Names: []string{"secret"}},
+		States:  []broker.MemberState{{Critical: 1, FirstCritical: bothPartitions[1]}}, Err: b.do("Overview", nil),
 	})
 }
 
