@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
@@ -28,6 +29,28 @@ func succeedsAll(ctx context.Context, store objectstore.Store, all []backup.Summ
 		}
 	}
 	return true, nil
+}
+
+// Successor returns the newest backup in a location that another cluster has made after it was restored or recovered from the data of
+// m's cluster; nil if there is none, or if m's cluster has written there since. It skips what this build or its keys cannot read.
+func (m *Manifest) Successor(ctx context.Context, store objectstore.Store) (*Manifest, error) {
+	ids, err := knownIDs(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range slices.Backward(ids) {
+		switch _, other, err := describe(ctx, store, id); {
+		case err != nil && !errors.Is(err, objectstore.ErrNotFound):
+			return nil, err
+		case other == nil:
+		case other.Table.ClusterID == m.Table.ClusterID:
+			return nil, nil // what is older is from a rehearsal
+		// If the original has gone on, m may be younger than that restore. Then a relative counts unless it is a predecessor.
+		case other.succeeds(m) || m.sharesTopic(other) && !m.succeeds(other):
+			return other, nil
+		}
+	}
+	return nil, nil
 }
 
 // succeeds relies on two facts: a restore or a recovery begins the cluster's id with its time, and only those two keep topic ids.

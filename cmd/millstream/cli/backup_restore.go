@@ -14,13 +14,19 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/http/backups"
 )
 
+const (
+	notRestored = "the node is not restored"
+	fromBackup  = ", from backup " // precedes the id, which ends the first line of a report; --if-new reads it from its receipts
+)
+
 func (s *shell) backupRestoreCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "restore", ArgsUsage: "URL", Usage: "found a new cluster from a backup, or restore one topic into a running cluster",
 		Description: "With --data it writes the data directory of one node; start the node on it afterwards. For several nodes, run it\n" +
 			"on each with --nodes and --node. With --topic the nodes of a running cluster restore that topic.\n" +
 			"An interrupted restore resumes if it gets the same backup and options. The exit code is 7 if records are lost.\n" +
-			"With --if-new it is 0 then, and a repeated command prints the report again. It fails for a node that had other data before.",
+			"With --if-new it is 0 then, and a repeated command prints the report again. It fails for a node that had other data before,\n" +
+			"and with 4 if the node's backup.url has backups of a cluster that was restored from the same data.",
 		Action: s.backupRestore,
 		Flags: slices.Concat([]urfave.Flag{
 			backupIDFlag(),
@@ -106,7 +112,7 @@ func (s *shell) restoreNode(c *urfave.Context, source backup.Source, keep func(r
 	defer cancel()
 	r, err := store.Restore(ctx, o)
 	if err != nil {
-		return backupFailed(c, "the node is not restored", err)
+		return backupFailed(c, notRestored, err)
 	}
 	fmt.Fprint(s.Stdout, report(r))
 	if keep != nil { // the node has its settings and starts next, also without the records that --allow-partial has given up
@@ -142,7 +148,7 @@ func restoreReport(what string, r backup.Restored) string {
 		what += " in part,"
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "restored %s as of %s, from backup %s\n", printable(what), r.Backup.Time.Format(time.RFC3339), printable(r.Backup.ID))
+	fmt.Fprintf(&text, "restored %s as of %s%s%s\n", printable(what), r.Backup.Time.Format(time.RFC3339), fromBackup, printable(r.Backup.ID))
 	for _, m := range r.Missing {
 		fmt.Fprintln(&text, "missing:", printable(m.String()))
 	}

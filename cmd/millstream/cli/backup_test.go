@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -113,6 +114,12 @@ func TestRestoreIfNew(t *testing.T) {
 			t.Errorf("want %q: %s", want, printed)
 		}
 	}
+	all, err := cluster.BackupStore{URL: location}.List(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	restore("--data", data, "--id", all[0].ID).must(t, exitOK) // the newest, which it has restored
+	restore("--data", data, "--id", all[0].ID, "--local").must(t, exitFailure)
 	restore("--data", data, "--id", "other").must(t, exitFailure).says(t, "began with another restore", "empty directories")
 	restore("--data", data, "--exclude", "logs").must(t, exitFailure).says(t, "began with another restore")
 	restore("--data", original).must(t, exitFailure).says(t, "did not begin with a restore")
@@ -143,6 +150,63 @@ func TestRestoreIfNewRepeatsLosses(t *testing.T) {
 		printed := commandLine(t, "", nil, append(restore, data, "--if-new")...).must(t, exitOK).stdout
 		if !strings.Contains(printed, "missing: logs/0") {
 			t.Error(printed)
+		}
+	}
+}
+
+// Goal: a restored node that loses its directory does not go back behind its own backups, and both remedies work. Method: restore, back up,
+// and restore into an empty directory; with the original's location and with another, and after the original has gone on.
+func TestRestoreIfNewAfterLostVolume(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		location, own := t.TempDir(), filepath.Join(t.TempDir(), "not-yet")
+		if shared {
+			own = location
+		}
+		start := func(data, url string) *cluster.Member {
+			return clustertest.Start(t, cluster.Config{DataDir: data, Backup: backup.Config{URL: url}})
+		}
+		backUp := func(m *cluster.Member) string {
+			made, err := m.Backup(t.Context(), backup.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return made.ID
+		}
+		restore := func(from, id, data, url string) outcome {
+			return commandLine(t, "", []string{"MILLSTREAM_BACKUP_URL=" + url}, "backup", "restore", from, "--if-new", "--id="+id, "--data", data)
+		}
+		original, data := start(t.TempDir(), location), t.TempDir()
+		if _, err := original.Client().CreateTopic(t.Context(), client.NewTopic{Name: "logs", Partitions: 1}); err != nil {
+			t.Fatal(err)
+		}
+		old := backUp(original)
+		backUp(original) // a later backup of the same cluster is no obstacle
+		restore(location, old, data, own).must(t, exitOK)
+		newer := backUp(start(data, own))
+
+		restore(location, old, data, own).must(t, exitOK) // it has its data
+		restore(location, old, t.TempDir(), own).must(t, exitConflict).says(t, "restored before", "--id "+newer, "another backup.url")
+		restore(own, newer, t.TempDir(), own).must(t, exitOK)
+		restore(location, old, t.TempDir(), t.TempDir()).must(t, exitOK)
+		if backUp(original); shared { // then the restored cluster was a rehearsal
+			restore(location, old, t.TempDir(), own).must(t, exitOK)
+		} else {
+			restore(location, "", t.TempDir(), own).must(t, exitConflict).says(t, "--id "+newer)
+		}
+	}
+}
+
+// Goal: a node that has joined a restored cluster starts when the request gets the backup's id. Method: its receipt.
+func TestRestoreIfNewOfJoinedNode(t *testing.T) {
+	receipt := filepath.Join(t.TempDir(), receiptName)
+	s := &shell{Process: Process{Stdout: io.Discard}}
+	request := func(id string) string { return "--id=" + id }
+	for earlier, accepted := range map[string]bool{"": true, "a": true, "b": false} {
+		if err := replaceFile(receipt, []byte(request(earlier)+"\n"+joinsReport)); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.repeatReport(receipt, "a", request); (err == nil) != accepted {
+			t.Errorf("after --id=%q: %v", earlier, err)
 		}
 	}
 }
