@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"net"
@@ -196,6 +197,30 @@ func (s *shell) address(option string, d door) (string, error) {
 			hint("--%s ADDRESS, or: millstream context add %s --replace with it", d.flag, name)
 	}
 	return d.of(p), nil
+}
+
+// noteDoubt tells the user, once, if MILLSTREAM_ADDR selects one cluster while a command that speaks HTTP goes to addr, which may be
+// another. It returns that text, or "". Scripts rely on the address, so this is no error.
+func (s *shell) noteDoubt(option, addr string, d door) string {
+	grpc := s.env(grpcDoor.variable)
+	if d.flag != httpDoor.flag || grpc == "" || option != "" || s.context != "" || s.env(d.variable) != "" {
+		return ""
+	}
+	c, _ := s.readContexts() // address has reported its error
+	origin, itsGRPC := "the default", []string{defaultGRPC, "localhost:" + portOf(defaultGRPC), "0.0.0.0:" + portOf(defaultGRPC)}
+	if name := s.named(c); name != "" {
+		origin, itsGRPC = "that of the context "+name, strings.Split(c.Contexts[name].GRPC, ",")
+	}
+	if slices.ContainsFunc(strings.Split(grpc, ","), func(a string) bool { return slices.Contains(itsGRPC, a) }) {
+		return ""
+	}
+	doubt := fmt.Sprintf("this command speaks HTTP and ignores %s=%s. It uses %s, %s, which may be another cluster: set %s or --%s",
+		grpcDoor.variable, grpc, addr, origin, d.variable, d.flag)
+	if !s.doubted && !s.completing {
+		s.notef("note: %s", printable(doubt))
+	}
+	s.doubted = true
+	return doubt
 }
 
 func noSuchContext(c contexts, name string) error {

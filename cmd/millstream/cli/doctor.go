@@ -88,9 +88,11 @@ func (e *examination) find() (err error) {
 	if e.addr == "" && e.dir != "" && e.s.context == "" {
 		return nil
 	}
-	if e.addr, err = e.s.address(e.addr, httpDoor); err != nil {
+	option := e.addr
+	if e.addr, err = e.s.address(option, httpDoor); err != nil {
 		return err
 	}
+	e.s.noteDoubt(option, e.addr, httpDoor)
 	return e.enter()
 }
 

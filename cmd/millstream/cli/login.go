@@ -203,6 +203,7 @@ type way struct {
 	tls                   *tls.Config // nil: plaintext
 	user, password, token string
 	tokenFile             string // re-read for a renewed token
+	doubt                 string // why addr may be that of another cluster than the user means; mostly empty
 }
 
 // wayTo resolves the address and the connection settings of a listener. It may block to prompt for a password.
@@ -215,7 +216,19 @@ func (s *shell) wayTo(option string, d door) (way, error) {
 	if err != nil {
 		return way{}, err
 	}
-	return s.open(addr, d, l)
+	doubt := s.noteDoubt(option, addr, d)
+	w, err := s.open(addr, d, l)
+	w.doubt = doubt
+	return w, err
+}
+
+// unanswered is the failure of a command that got no response from an HTTP listener.
+func (w way) unanswered(nobody string, err error) *failure {
+	f := fail(exitUnreachable, nobody+" answers at "+w.addr).because("%.300v", err)
+	if w.doubt != "" {
+		return f.hint("%s", w.doubt)
+	}
+	return f.hint("start a node with `millstream dev`, or name its HTTP listener with --%s", httpDoor.flag)
 }
 
 // open reads the files that the credentials name, and prompts for a missing password.

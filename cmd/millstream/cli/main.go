@@ -92,6 +92,7 @@ type shell struct {
 	mechanism  string            // of SASL, for a bench of the Kafka door
 	secrets    map[string]string // what was read or typed, by file or by user
 	completing bool              // somebody has pressed a key, and expects no question
+	doubted    bool              // noteDoubt has spoken
 }
 
 // env returns a variable of the environment, "" if it is not set.

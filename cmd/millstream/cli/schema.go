@@ -102,8 +102,7 @@ func (s *shell) callHTTP(c *urfave.Context, what, nobody string, do func(context
 	} else if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	return fail(exitUnreachable, nobody+" answers at "+w.addr).because("%.300v", err).
-		hint("start a node with `millstream dev`, or name its HTTP listener with --%s", httpDoor.flag)
+	return w.unanswered(nobody, err)
 }
 
 // inOptions rewrites the HTTP routes and parameters in an error message as commands and flags.

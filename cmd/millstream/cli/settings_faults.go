@@ -23,7 +23,15 @@ var settingOfField = map[string]string{
 	"ObjectStore.URL": objectStoreKey, "ObjectStore.CacheBytes": "object_store.cache_bytes", "ObjectStore.TakeOver": takeOverKey,
 	"ObjectStore.KeyFile": "object_store.key_file",
 	"Backup.URL":          backupURLKey, "Backup.Interval": "backup.interval", "Backup.Exclude": "backup.exclude",
+	"Backup.Allowed": "backup.allowed",
 }
+
+// inSettings rewrites the fields that the text of a fault names, and those that settingOfField lacks.
+var inSettings = strings.NewReplacer(
+	"cluster.Config.Backup.Retention: it applies", "backup.keep and backup.keep_for: they apply", "cluster.Config.Backup:", "backup:",
+	"Backup.URL", backupURLKey, "Backup.Interval", "backup.interval", "ClusterSecret (link.secret)", secretKey,
+	"Kafka is empty", "kafka.listen is empty",
+)
 
 // settingFaults returns the lines of an error of cluster.Config.Validate. Where a line begins with a field, it names the setting and
 // its origin instead.
@@ -39,6 +47,7 @@ func settingFaults(err error, all []origin) []string {
 				lines[i] = o.key + " (" + o.from + "): " + what
 			}
 		}
+		lines[i] = inSettings.Replace(lines[i])
 	}
 	return lines
 }

@@ -20,6 +20,16 @@ func TestFaultsNameSettings(t *testing.T) {
 	} {
 		commandLine(t, "", nil, "server", "check-config", "--data", "d", option, "User:x").must(t, 2).says(t, want)
 	}
+	for option, want := range map[string]string{
+		"--backup-keep=3":      "backup.keep and backup.keep_for: they apply after scheduled backups, and there is no backup.interval",
+		"--backup-interval=1h": "backup.interval (option --backup-interval): a schedule needs backup.url",
+		"--backup-keep=-1":     "backup: its interval",
+	} {
+		o := commandLine(t, "", nil, "server", "check-config", "--data", "d", option).must(t, 2)
+		if o.says(t, want); strings.Contains(o.stderr, "Backup") {
+			t.Errorf("%s: %s", option, o.stderr)
+		}
+	}
 	if section, _ := sectionOfField("Security.KafkaTLS"); section != "kafka.tls" {
 		t.Errorf("the TLS of the Kafka listener is in %q", section)
 	}

@@ -213,8 +213,7 @@ func (q *sqlSession) failed(ctx context.Context, err error) error {
 	if noun := doorAt(ctx, q.way.addr); noun != "" && noun != httpDoor.noun {
 		e.Err = errors.New("it is " + article(noun) + " listener")
 	}
-	return fail(exitUnreachable, "no node answers at "+q.way.addr).because("%.300v", e.Err).
-		hint("start one with `millstream dev`, or name its HTTP listener with --%s", httpDoor.flag)
+	return q.way.unanswered("no node", e.Err)
 }
 
 // printableLines is printable for a text that may have several lines.
