@@ -237,7 +237,7 @@ func TestRestoreNeedsANewRelease(t *testing.T) {
 		})
 	}
 	succeed(t, helm(t, a.kubeconfig, "", "install", "running", chart))
-	has(t, run("upgrade", "running", "a"), "nothing would be restored")
+	has(t, run("upgrade", "running", "a"), "nothing would be restored", "remove the values under restore")
 	has(t, run("install", "left", "a"), "data-left-1 is left")
 	has(t, run("install", "new", "a"), "STATUS: deployed")
 	has(t, run("upgrade", "new", "b"), "STATUS: deployed") // no pod has become ready

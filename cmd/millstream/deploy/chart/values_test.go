@@ -33,6 +33,7 @@ func combinations(t *testing.T) map[string]string {
 
 // Goal: helm finds no fault in the chart. Method: helm lint for each combination.
 func TestLint(t *testing.T) {
+	t.Parallel()
 	for _, values := range combinations(t) {
 		succeed(t, helm(t, "", values, "lint", "--strict", chart))
 	}
@@ -41,6 +42,7 @@ func TestLint(t *testing.T) {
 // Goal: a value that is misspelt, would not work or would have no effect fails before anything is installed, and is named. Method:
 // one of each.
 func TestWrongValues(t *testing.T) {
+	t.Parallel()
 	for values, says := range map[string]string{
 		"replicas: 5":                            "replicas",
 		"backup: {intervall: 1h}":                "intervall",
@@ -107,6 +109,7 @@ func TestWrongValues(t *testing.T) {
 
 // Goal: the checks let pass what works. Method: the nearest right values to those of TestWrongValues.
 func TestRightValues(t *testing.T) {
+	t.Parallel()
 	for values, renders := range map[string]string{
 		"{backup: {url: 's3://a/b', keep: 24}, settings: {backup.interval: 1h}}": "MILLSTREAM_BACKUP_INTERVAL",
 		"settings: {backup.interval: 0s, backup.keep: 0}":                        "MILLSTREAM_BACKUP_KEEP",
@@ -124,6 +127,7 @@ func TestRightValues(t *testing.T) {
 // Goal: null, which makes Helm delete a key, is the same as an empty default, or an error that names the key. Method: null for each key
 // of values.yaml in turn, in a release that has every kind of object.
 func TestNullValues(t *testing.T) {
+	t.Parallel()
 	const base = `{linkSecret: a, security: {enabled: true, adminSecret: a, issuer: {name: a}}, external: {domain: a.example},
   monitoring: {rules: {enabled: true}, serviceMonitor: {enabled: true, credentialsSecret: a}}}`
 	text, err := os.ReadFile(chart + "/values.yaml")
@@ -159,6 +163,7 @@ func paths(tree map[string]any) (all []string) {
 
 // Goal: a folder for backups is accepted only on a volume that outlasts a pod and its data. Method: kinds of volumes, and nested mounts.
 func TestFolderLasts(t *testing.T) {
+	t.Parallel()
 	const shared = "{name: a, persistentVolumeClaim: {claimName: shared}}"
 	for _, c := range []struct {
 		volumes, mounts string
@@ -231,6 +236,7 @@ func environment(variables map[string]string) []string {
 // Goal: each option of gen k8s has a value of the chart with the same meaning and default. Method: for the same choices, the chart has
 // each object of gen with all its fields, and the nodes read the same settings. The two differ in the files of certificates and secrets.
 func TestAgreesWithGen(t *testing.T) {
+	t.Parallel()
 	cases := map[string]string{
 		"--image millstream:1": "image: {tag: '1'}",
 		"--image a.example/b:1 --name log --nodes 1 --storage 1Ti --storage-class fast --memory 3Gi --secret mine": `{name: log, nodes: 1,

@@ -141,7 +141,8 @@ be looked up. In all other cases the init container fails, which knows where the
   {{- range $set.spec.template.spec.initContainers }}{{ if eq .name "restore" }}{{ $before = toJson .args }}{{ end }}{{ end -}}
   {{- /* Other options may follow a restore that has failed. */ -}}
   {{- if or (not $before) (and $set.status.readyReplicas (ne $before (include "millstream.restoreArgs" .))) -}}
-    {{- fail (printf "restore: the cluster %s exists, so nothing would be restored: install a new release" $name) -}}
+    {{- $why := printf "restore: the cluster %s exists, so nothing would be restored" $name -}}
+    {{- fail (printf "%s: remove the values under restore to keep its data, or install a new release" $why) -}}
   {{- end -}}
 {{- else -}}
   {{- range $i := until (int .Values.nodes) -}}
