@@ -88,6 +88,8 @@ func StoredCheckpoint(stored map[string]connect.Position, p Partition) (Checkpoi
 // LastKnown returns the progress of mirrored topics whose tasks do not run, from the connector's source offsets. A partition that has not
 // stopped is in StateWaiting, without a Reason. Partitions that have no checkpoint are left out. LagMs counts up to now from the oldest
 // record that is known not to be copied, or else from Checked.
+//
+// A mirror of NATS stores no checkpoint while its copy is stuck, so a stored lag of zero proves nothing, and counts as unknown.
 func LastKnown(stored map[string]connect.Position, topics []Topic, now time.Time) (all []TopicProgress) {
 	for _, t := range topics {
 		first := len(all)
@@ -95,6 +97,9 @@ func LastKnown(stored map[string]connect.Position, topics []Topic, now time.Time
 			c, ok := StoredCheckpoint(stored, t.Partition(n))
 			if !ok {
 				continue
+			}
+			if t.Origin.Cluster == FromJetStream && c.SourceEnd <= max(c.End, c.SourceStart) {
+				c.CheckedMs = 0
 			}
 			one := c.progress(t.Name, now)
 			if i := slices.IndexFunc(all[first:], func(p TopicProgress) bool { return p.State == one.State }); i >= 0 {

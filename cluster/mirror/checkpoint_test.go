@@ -40,6 +40,22 @@ func TestLastKnown(t *testing.T) {
 	}
 }
 
+// Goal: a stored lag of a stream of NATS is known only if there was one, and its losses stay. Method: a checkpoint of each kind.
+func TestLastKnownOfStream(t *testing.T) {
+	stream := checkpointed
+	stream.Origin.Cluster = FromJetStream
+	for end, want := range map[string]TopicProgress{
+		"10": {Name: "t", Partitions: 1, State: StateWaiting, Missed: 2},
+		"7":  {Name: "t", Partitions: 1, State: StateWaiting, Missed: 2, Offsets: 10, LagRecords: 3, LagMs: 1000, Checked: time.UnixMilli(9000)},
+	} {
+		stored := checkpointPositions(`{"topic_id":"01000000000000000000000000000000","source_end":10,"checked_ms":9000,"missed":2,"end":` +
+			end + "}")
+		if got := LastKnown(stored, []Topic{stream}, time.UnixMilli(10_000)); !slices.Equal(got, []TopicProgress{want}) {
+			t.Errorf("got  %+v\nwant %+v", got, want)
+		}
+	}
+}
+
 // Goal: a checkpoint is read as it was written. Method: random ones.
 func TestCheckpointRoundTrip(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))

@@ -335,6 +335,9 @@ func (m *mirrorTask) prepareForced(ctx context.Context, candidates []*candidate,
 		}
 		if cancel(); err != nil {
 			c.warnings = append(c.warnings, fmt.Sprintf("stream %s is promoted as it is, so %s: %v", c.topic.Name, stale, err))
+			if !c.proven.IsZero() && c.original.end() <= c.end { // equal ends do not show that nothing is missing
+				c.proven = record.TopicID{}
+			}
 		}
 	}
 	if warnings, err = m.site.lookBeyondCuts(ctx, topics); err != nil {

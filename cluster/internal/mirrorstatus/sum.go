@@ -200,6 +200,11 @@ func (in *Input) measure(t *topic, is mirror.Topic, rows []mirror.TopicProgress,
 		sum.LagMs, sum.Checked, stale = max(sum.LagMs, stored.LagMs), stored.Checked, true
 	}
 	t.Offsets = sum.Offsets
+	// A mirror of NATS does not measure a stream that it cannot follow, so a lag of zero is from before that.
+	unseen := stale || t.State == mirror.StateStopped || t.State == mirror.StateWaiting
+	if is.Origin.Cluster == mirror.FromJetStream && unseen && sum.LagRecords == 0 {
+		return
+	}
 	if !sum.Checked.IsZero() {
 		t.Stale, t.Checked = stale, sum.Checked
 		setLag(&t.Figures, sum.LagRecords, sum.LagMs, t.gain)
