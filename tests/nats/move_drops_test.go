@@ -213,7 +213,7 @@ func TestMoveOfBusySubjectsDoubtsNothing(t *testing.T) {
 }
 
 // Goal: the removal of a mirror, and a forced promotion without the source, say that a stopped copy may be short, although they do not
-// count the drops behind it. Method: a purge of messages behind one that stops the copy.
+// count the drops behind it, and claim no lag of zero. Method: a purge of messages behind one that stops the copy.
 func TestMoveRemovalSaysCopyHasStopped(t *testing.T) {
 	m := newMove(t, 1)
 	s := m.there.newStream(jetstream.StreamConfig{Name: "q", Retention: jetstream.WorkQueuePolicy})
@@ -225,5 +225,6 @@ func TestMoveRemovalSaysCopyHasStopped(t *testing.T) {
 	m.there.ok(s.Purge(t.Context(), jetstream.WithPurgeSubject("q.a")))
 	m.awaitStatus("1 stopped")
 	m.says(0, "mirror rm old", "topic q is stopped")
-	m.says(0, "mirror promote old --force", "it may have later records")
+	m.says(0, "mirror status old", "lag unknown")
+	m.says(0, "mirror promote old --force", "its lag is unknown", "it may have later records", "keep the messages that are purged")
 }

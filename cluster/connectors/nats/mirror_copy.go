@@ -198,6 +198,7 @@ type comparison struct {
 	equal, differing int64
 	offsets          []record.Offset // of the first that differ
 	onlyHere         int64
+	firstOnlyHere    record.Offset
 
 	// Each is optional, and may end the comparison with an error.
 	onlyThere func([]record.Offset) error
@@ -223,6 +224,9 @@ func (c *streamCopy) compare(ctx context.Context, from, end record.Offset, sum *
 				}
 			}
 			if isLocal := len(here) > 0 && here[0].Offset < p.to; isLocal && (len(there) == 0 || here[0].Offset < there[0].offset()) {
+				if sum.onlyHere == 0 {
+					sum.firstOnlyHere = here[0].Offset
+				}
 				sum.onlyHere, here = sum.onlyHere+1, here[1:]
 			} else if len(there) == 0 {
 				break

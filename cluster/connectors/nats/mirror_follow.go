@@ -64,6 +64,7 @@ type follower struct {
 	taken              error         // what the last has found
 	shortSince         time.Time     // of a source that ends before the copy
 	trimmed            record.Offset // the log start, as far as this attempt has moved it
+	removed            int64         // how many messages the source had removed when this attempt last aligned
 	readTo             record.Offset // where the reading for removals goes on; 0 if none has begun
 	completeAt         time.Time     // no message that is not copied is older; zero if that is not known
 	measured           measure
@@ -143,7 +144,7 @@ func (f *follower) step(ctx context.Context) (progressed bool, err error) {
 		f.copy.pager.budget, f.consumers = f.pageBudget(), f.copy.consumerCopies(f.store)
 		f.checkpoint, _ = mirror.StoredCheckpoint(f.site.stored, t.Partition(0))
 		f.audit = storedAudit(f.site.stored, t)
-		f.refreshAt, f.trimmed, f.readTo, f.completeAt, f.measured = time.Time{}, 0, 0, time.Time{}, measure{}
+		f.refreshAt, f.trimmed, f.removed, f.readTo, f.completeAt, f.measured = time.Time{}, 0, 0, 0, time.Time{}, measure{}
 	}
 	if f.checkpoint.Stop != (mirror.Stop{}) {
 		return false, stop(f.checkpoint.Stop)
@@ -411,7 +412,10 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	if began.Before(f.alignAt) {
 		return nil
 	}
-	if more, err := f.hasMore(ctx); err != nil || !more && c.original.first() <= f.trimmed {
+	// Equal counts prove nothing where a consumer here can have taken as many messages as the source has purged.
+	removed := int64(c.original.end()) - int64(c.original.State.Msgs)
+	unchanged := c.original.first() <= f.trimmed && (removed == f.removed || !c.original.removesAcknowledged())
+	if more, err := f.hasMore(ctx); err != nil || !more && unchanged {
 		return err
 	}
 	defer func() { f.alignAt = began.Add(alignShare * f.task.Now().Sub(began)) }()
@@ -421,7 +425,7 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	if err != nil || c.bucketLags() {
 		return err
 	}
-	if f.trimmed = first; complete {
+	if f.trimmed, f.removed = first, removed; complete {
 		f.readTo = 0
 		return nil
 	}

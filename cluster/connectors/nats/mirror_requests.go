@@ -229,11 +229,24 @@ func (m *mirrorTask) verify(ctx context.Context, t mirror.Topic) (mirror.Verifie
 	for _, o := range sum.offsets {
 		v.Verdict, v.Details = mirror.Differs, append(v.Details, fmt.Sprintf("the message with sequence %d differs or is missing here", o+1))
 	}
+	if sum.onlyHere > 0 {
+		v.Details = append(v.Details, onlyHereWarning(t, &sum))
+	}
 	v.Details = append(v.Details, mirrorstatus.LossWarnings(m.site.stored, []mirror.Topic{t})...) // both sides lack those
 	if !t.Mirrored() && v.Behind > 0 {
 		v.Verdict, v.Details, v.Behind = mirror.Differs, append(v.Details, beyondWarning(t, v.Behind)), 0
 	}
 	return v, err
+}
+
+// onlyHereWarning is no difference, since a busy source is always ahead with its removals.
+func onlyHereWarning(t mirror.Topic, sum *comparison) string {
+	remedy := "a running mirror, or a promotion that reaches the source, removes them here too"
+	if !t.Mirrored() {
+		remedy = "if consumers must not get them, remove them here with `nats stream purge` or `nats stream rmm`"
+	}
+	return fmt.Sprintf("the source has removed messages that are still here (%d, from sequence %d on); %s", sum.onlyHere,
+		sum.firstOnlyHere+1, remedy)
 }
 
 func beyondWarning(t mirror.Topic, n int64) string {
@@ -249,7 +262,8 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) (warni
 	if err != nil {
 		return nil, err
 	}
-	return m.site.lookBeyondCuts(ctx, m.site.topics())
+	warnings, err = m.site.lookBeyondCuts(ctx, m.site.topics())
+	return append(warnings, m.site.unwatched()...), err
 }
 
 func (s *site) lookBeyondCuts(ctx context.Context, topics []mirror.Topic) (warnings []string, _ error) {
@@ -267,5 +281,19 @@ func (s *site) lookBeyondCuts(ctx context.Context, topics []mirror.Topic) (warni
 	return warnings, nil
 }
 
-// Unwatched implements mirror.Operator. All warnings of this mirror need the source.
-func (m *mirrorTask) Unwatched(context.Context, connect.Resume) ([]string, error) { return nil, nil }
+// Unwatched implements mirror.Operator. Without the source it can only say what may be wrong.
+func (m *mirrorTask) Unwatched(_ context.Context, stored connect.Resume) ([]string, error) {
+	s, err := newSite(m.task, stored)
+	if err != nil {
+		return nil, err
+	}
+	return s.unwatched(), nil
+}
+
+func (s *site) unwatched() []string {
+	if !slices.ContainsFunc(s.topics(), mirror.Topic.Mirrored) {
+		return nil
+	}
+	return []string{"while the mirror does not run, its copies keep the messages that are purged, deleted or acknowledged at the source, " +
+		"and so does a promotion that does not reach the source"}
+}
