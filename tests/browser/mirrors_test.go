@@ -4,7 +4,14 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/clustertest"
+	natsconnectors "github.com/millstream-io/millstream/cluster/connectors/nats"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 var _ = addSights("mirrors",
@@ -96,4 +103,33 @@ func TestMirrorTrouble(t *testing.T) {
 	b.fill("Type", "invoices")
 	b.press("Promote")
 	b.sees("button[aria-disabled=true]", "Verify")
+}
+
+// Goal: the page says what the copy of a stream may lack, and shows no lag of zero while nobody looks. Method: a second node has a work
+// queue of one message, which overflows while the mirror is paused.
+func TestMirrorMayLack(t *testing.T) {
+	browser, old := startBrowser(t), openMember(t)
+	connectors := worker.Config{Plugins: []connect.Plugin{natsconnectors.Mirror()}}
+	s := &shop{Member: clustertest.Start(t, cluster.Config{HTTP: "127.0.0.1:0", NATS: "127.0.0.1:0", Connect: &connectors}), t: t}
+	js := old.jetStream()
+	jobs := jetstream.StreamConfig{Name: "jobs", Subjects: []string{"jobs.*"}, Retention: jetstream.WorkQueuePolicy, MaxMsgs: 1}
+	_, err := js.CreateStream(t.Context(), jobs)
+	check(t, err)
+	s.post("/connectors", fmt.Sprintf(`{"name":"old","config":{"connector.class":"nats-mirror","url":"nats://%s",
+		"refresh.interval.ms":"200"}}`, old.NATSAddr()))
+	b := openTab(browser, t, s.HTTPAddr())
+	b.visit("mirrors/old")
+	b.sees("tbody tr", "jobsfollowing")
+	b.press("Pause")
+	b.press("Pause")
+	b.sees(".problem", "the mirror is paused")
+	b.sees("tbody td", "unknown")
+	for range 100 {
+		_, err = js.Publish(t.Context(), "jobs.a", nil)
+		check(t, err)
+	}
+	b.press("Resume")
+	b.press("Resume")
+	b.sees("tbody tr", "jobsfollowingmay lack ")
+	b.sees(".problem", "stream jobs may lack up to")
 }

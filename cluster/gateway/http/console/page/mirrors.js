@@ -15,11 +15,11 @@ import {badge, button, card, heading, link, loaded, metrics, named, number, sear
  * @typedef {{name: string, state: string, partitions: number, lag_records: number | null, lag_ms: number | null, stale?: boolean,
  *   checked?: string, percent: number | null, offsets_per_second: number, bytes_per_second: number, left_ms: number | null}} Figures
  * @typedef {Figures & {reason?: string, forced?: boolean, shifted?: boolean, missed: number, beyond_cut: number,
- *   groups_behind?: number}} Topic
+ *   groups_behind?: number, may_lack?: number}} Topic
  * @typedef {{kind: string, what: string, remedy?: string}} Problem
  * @typedef {Figures & {healthy: boolean, problems: Problem[], source?: string, source_cluster?: string, owner?: string,
  *   states: Record<string, number>, copied?: Record<string, number>, topics?: Topic[], hidden_topics?: number,
- *   without_id?: number}} Mirror
+ *   without_id?: number, lag_unknown?: number}} Mirror
  */
 
 // The states with their tones, those first that need attention most.
@@ -38,9 +38,11 @@ const stateOf = f => badge(f.state, tones.get(f.state));
 /** @param {Mirror} m */
 const badges = m => [stateOf(m), !m.healthy && /copying|following|reversed|promoted/.test(m.state) && [' ', badge('degraded')]];
 
-/** @param {Figures} f */
-const lagOf = f => f.lag_records == null ? (f.state === 'promoted' ? '–' : 'unknown') :
-  [count(f.lag_records), f.stale && h('div.faint', f.checked ? `as of ${ago(Date.parse(f.checked))}` : 'last known')];
+/** @param {Figures & {lag_unknown?: number}} f */
+const lagOf = f => f.lag_records == null ? (f.state === 'promoted' ? '–' : 'unknown') : [
+  count(f.lag_records), f.stale && h('div.faint', f.checked ? `as of ${ago(Date.parse(f.checked))}` : 'last known'),
+  !!f.lag_unknown && h('div.faint', `unknown for ${many(f.lag_unknown, 'more topic')}`),
+];
 
 /** @param {number | null} ms */
 const timeOrDash = ms => ms == null ? '–' : span(ms);
@@ -84,7 +86,7 @@ function problemsView(problems) {
 /** @param {Topic} t */
 const notesOf = t => [
   t.forced && 'forced', t.shifted && 'other offsets in the source', t.missed > 0 && `${many(t.missed, 'offset')} missed`,
-  t.beyond_cut > 0 && `${many(t.beyond_cut, 'offset')} beyond the cut`,
+  t.may_lack && `may lack ${many(t.may_lack, 'message')}`, t.beyond_cut > 0 && `${many(t.beyond_cut, 'offset')} beyond the cut`,
   t.groups_behind && `${many(t.groups_behind, 'committed offset')} not copied back`,
 ].filter(Boolean).join(', ');
 
