@@ -45,6 +45,7 @@ func TestMoveAddsNoDefaults(t *testing.T) {
 	m.says(0, m.add(""))
 	m.says(0, "mirror status old --wait 2m")
 	m.says(0, "mirror promote old")
+	m.says(0, "mirror status old --wait 2m") // a task that has not seen the promotion would copy a deleted topic anew
 	r := m.here
 	r.sameAs(m.there, "eu")
 	for i, id := range []string{"moved", "restored"} {
