@@ -103,7 +103,7 @@ func (d deletions) since(seen int64, from record.Offset, filters []string) (reco
 func (c *Core) beginDeletions() {
 	if c.deletions == nil {
 		c.index.TakeExpired() // they are older than any reader
-		c.deletions = deletions{}
+		c.deletions, c.unlistedBefore = deletions{}, c.index.First()
 		c.saveDeletions()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // downWith returns a copy that has the three records of its origin, and is down. The origin then gets other rules.
@@ -147,26 +148,50 @@ func TestLiftedLimitIsReported(t *testing.T) {
 	s.reports(t, "up to 2 messages")
 }
 
-// Goal: a restart of a bucket does not turn replaced values into a loss. Method: one key, and a checkpoint that is beyond the
-// reader's position before the log start is. The control has a purge.
-func TestReplacedBeforeRestartIsNoLoss(t *testing.T) {
-	for _, purges := range []bool{false, true} {
-		_, origin := downWith(mirrorOfA, config.Stream{MaxPerSubject: 1})
-		origin.run(3*time.Second, nil)
-		put := func(key string) {
-			origin.produce(key, false)
-			origin.run(100*time.Millisecond, nil)
-		}
-		if put("k"); purges {
-			got[Removed](t, origin, Purge{})
-		}
-		put("k")
-		put("other")
-		got[Removed](t, origin, Remove{Offset: 5}) // for the checkpoint
-		origin.restart()
-		a := got[Tailed](t, origin, Tail{Done: 3, From: 3, Filters: []string{"s.k"}, Limit: 9})
-		same(t, "it has missed some", a.Missed > 0, purges)
+// Goal: that also holds before the log start has followed. Method: the limit is lifted, and the origin restarts, within trimEvery.
+func TestLimitLiftedJustBeforeRestartIsReported(t *testing.T) {
+	_, origin := downWith(mirrorOfA, config.Stream{MaxPerSubject: 9, MaxRecords: 1})
+	origin.run(3*time.Second, nil)
+	for _, key := range []string{"a", "b", "c"} {
+		origin.produce(key, false)
 	}
+	origin.run(100*time.Millisecond, nil)
+	origin.configure(settingsOf(&config.Stream{MaxPerSubject: 9}))
+	origin.run(100*time.Millisecond, nil)
+	origin.restart()
+	same(t, "missed", got[Tailed](t, origin, Tail{Done: 3, From: 3, Limit: 9}).Missed, int64(2))
+}
+
+// Goal: replaced values of a running bucket are no loss, although its log start passes the copy. Method: three values of one key. The
+// controls have a purge, or a deletion of the log's records, before the last.
+func TestReplacedIsNoLoss(t *testing.T) {
+	for event, report := range map[string]string{"": "", "purge": "has removed up to", "trim": "has removed up to"} {
+		s, origin := downWith(mirrorOfA, config.Stream{MaxPerSubject: 1})
+		origin.produce("k", false)
+		origin.produce("k", false)
+		switch s.pass(3 * time.Second); event {
+		case "purge":
+			got[Removed](t, origin, Purge{})
+		case "trim":
+			origin.start = origin.committed
+			origin.ask(Describe{})
+		}
+		origin.produce("k", false)
+		s.pass(3 * time.Second)
+		same(t, "the log start", origin.start, record.Offset(5))
+		s.restart()
+		s.pass(3 * time.Second)
+		s.reports(t, report)
+	}
+}
+
+// Goal: a bucket counts what it has removed before its first reader came. Method: a purge, and a Tail from the start.
+func TestPurgeBeforeFirstTailCounts(t *testing.T) {
+	w := newWorld(1, &config.Stream{MaxPerSubject: 1})
+	w.produce("k", false)
+	w.run(time.Second, nil)
+	got[Removed](t, w, Purge{})
+	same(t, "missed", got[Tailed](t, w, Tail{Limit: 9}).Missed, int64(1))
 }
 
 // Goal: a copy reports records that the middle of its origin's log has lost. Method: the origin keeps running, and finds that by a read.

@@ -64,6 +64,8 @@ type Core struct {
 	tails     []*tail // of the streams that copy this one
 	deletions deletions
 
+	unlistedBefore record.Offset // the stream's start when this incarnation began that list
+
 	queues        map[string]*slot
 	names         []string // of the queues, ascending
 	all, live     routes   // to all queues, and to those that are not dormant

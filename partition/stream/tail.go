@@ -251,18 +251,13 @@ func (c *Core) skipMissed(t *tail) {
 	t.next, t.Tally.Deleted = max(t.next, start, floor), c.deletions.total()
 }
 
-// missedBefore returns the start of the stream, but leaves out records of which it is known that newer ones have replaced them.
+// missedBefore returns the start of the stream, but leaves out records of which it is known that newer ones have replaced them, or that
+// the list of deletions has them. That is unknown for those that went before this index, whatever the limits are now.
 func (c *Core) missedBefore() record.Offset {
-	l, first, end := &c.settings.Limits, c.index.First(), c.index.EvictedEnd()
-	if l.MaxPerSubject == 0 {
-		return first
+	if c.settings.Limits.MaxPerSubject == 0 {
+		return c.index.First()
 	}
-	// An earlier incarnation may have evicted records by one of these limits, or by one that was lifted since. The log start shows the
-	// latter, unless it does not follow the stream, or message ids hold it back.
-	if l.MaxRecords > 0 || l.MaxBytes > 0 || l.MaxAge > 0 || !c.ownsLog() || c.index.Keep() < first {
-		end = max(end, c.index.LoadedFirst())
-	}
-	return min(end, first)
+	return min(max(c.index.EvictedEnd(), c.index.LoadedFirst(), c.unlistedBefore), c.index.First())
 }
 
 func (c *Core) gapsFrom(o record.Offset) int64 {

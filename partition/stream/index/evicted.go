@@ -73,7 +73,7 @@ func (x *Index) TrackBounds() {
 	c.unsaved = c.unsaved || c.hasGaps || c.first < x.first
 }
 
-// EvictedEnd is an offset before which the log start is, and every record that this index has evicted.
+// EvictedEnd is after every record that this index has evicted, or that the log start has passed unseen or before Observe.
 func (x *Index) EvictedEnd() record.Offset { return x.evictions.end }
 
 // LoadedFirst is First as of the checkpoint that the index began with. Nothing tells which records before it were evicted.

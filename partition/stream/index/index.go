@@ -180,7 +180,9 @@ func (x *Index) Advance(to record.Offset) {
 // Trim says that the log start has moved to an offset: the records before it are removed.
 func (x *Index) Trim(start record.Offset) {
 	x.evict(func() { x.removeBefore(start) })
-	x.evictions.end = max(x.evictions.end, start)
+	if x.observer == nil || start > x.end { // else it knows why each of those records has gone
+		x.evictions.end = max(x.evictions.end, start)
+	}
 	x.Advance(start)
 	if len(x.blockCache.dead) > 0 && x.blockCache.cache != nil {
 		_ = x.write() // only to free space: the next block retries, and handles the error
