@@ -15,7 +15,7 @@ package stream
 //	a rebuild misses it there                                              not here, since any log may have gaps: `cluster losses`
 //	the log loses its end                                                  onDiverged
 //	MaxAge otherwise, MaxRecords, MaxBytes, the log start                  skipMissed, or the reader's queue
-//	work queue or interest retention                                       tailQueue and compareQueue; without a queue, noteRetaining
+//	work queue or interest retention                                       tailQueue; all gaps if the reader had no queue, or another
 //	compaction of a tombstone                                              missTombstones
 //	MaxPerSubject, a rollup, other compaction, a marker before a record    no loss: a newer record has replaced it
 //

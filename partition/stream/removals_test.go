@@ -232,3 +232,76 @@ func TestNewConsumerCopiesWhatStartLeftOut(t *testing.T) {
 	same(t, "records", len(s.log), 4)
 	s.reports(t, "may be copied twice")
 }
+
+// Goal: a source reports what retention has removed while its consumer was missing, and only that. Method: another consumer holds the
+// stream's start, and a message that none needs is published or not. Then the source gets its consumer, with a filter or without.
+func TestGapBeforeConsumerIsReported(t *testing.T) {
+	byQueue := config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}
+	for name, c := range map[string]struct {
+		before  config.Stream
+		copies  bool // the first message
+		expects bool
+	}{
+		"it had none":      {sourceOfA, true, true},
+		"it was replaced":  {byQueue, true, true},
+		"it needed one":    {sourceOfA, false, true},
+		"it waited for it": {byQueue, false, true},
+		"it is new":        {config.Stream{}, false, false},
+	} {
+		for _, filters := range [][]string{nil, {"s.*"}} {
+			for _, drops := range []bool{false, true} {
+				t.Run(fmt.Sprint(name, filters, drops), func(t *testing.T) {
+					s := newCopyingRun(1, &config.Stream{})
+					origin, put := s.origins["a"], PutQueue{Name: "q", Config: queue.Config{Filters: filters}}
+					origin.ask(PutQueue{Name: "other", Config: queue.Config{Filters: []string{"s.held"}}})
+					if origin.produce("held", false); c.copies {
+						origin.ask(put)
+						s.configure(settingsOf(&c.before))
+					}
+					s.pass(3 * time.Second)
+					s.end(s.life)
+					s.pass(2 * tailWait)
+					origin.ask(DeleteQueue{Name: "q"})
+					origin.configure(settingsOf(&config.Stream{Retention: config.RetainInterest}))
+					s.settings = settingsOf(&c.before)
+					s.restart()
+					if s.pass(3 * time.Second); drops {
+						origin.produce("unwanted", false)
+					}
+					s.pass(3 * time.Second)
+					if c.copies && c.before.Sources[0].Queue == "" {
+						put.Config.Start, put.Config.StartOffset = queue.StartOffset, 1
+					}
+					origin.ask(put)
+					s.settings = settingsOf(&byQueue)
+					s.restart()
+					s.pass(3 * time.Second)
+					same(t, "records", len(s.log), 1)
+					if drops && c.expects {
+						s.reports(t, "up to 1 messages")
+					} else {
+						s.reports(t, "")
+					}
+				})
+			}
+		}
+	}
+}
+
+// Goal: a source that gets a consumer reports a deletion since its last copy, and no earlier one. Method: it is removed meanwhile.
+func TestDeletionBeforeConsumerIsReported(t *testing.T) {
+	for deleted, report := range map[record.Offset]string{1: "", 4: "up to 1 messages"} {
+		s := caughtUp(sourceOfA)
+		s.configure(settingsOf(&config.Stream{}))
+		s.pass(2 * tailWait)
+		origin := s.origins["a"]
+		origin.produce("k", false)
+		origin.produce("k", false)
+		s.pass(time.Second)
+		got[Removed](t, origin, Remove{Offset: deleted})
+		origin.ask(PutQueue{Name: "q", Config: queue.Config{Start: queue.StartOffset, StartOffset: 3}})
+		s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+		s.pass(3 * time.Second)
+		s.reports(t, report)
+	}
+}

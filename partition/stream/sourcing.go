@@ -100,6 +100,7 @@ type feed struct {
 	trouble     error // of its last read
 	refusal     error // of its next record, by this stream
 	slowed      bool  // by a quota, for long, since it last caught up
+	takesOver   bool  // its last Tail counts from the end of a source that it replaces
 	logged      string
 }
 
@@ -134,6 +135,7 @@ func (c *Core) copySources() {
 	for _, f := range s.feeds {
 		switch {
 		case f.Stopped || f.Unsearched || f.asked != 0 || s.round != nil && s.round.position == f.position:
+		case f.Replace && !s.built: // the sources that it replaces are not retired yet
 		case c.positions.saved < f.savedAt || !c.due(f.again.at):
 		case f.pending == 0 || f.trouble != nil:
 			c.ask(f, 0)
@@ -193,16 +195,22 @@ func (c *Core) buildFeeds() {
 	c.retire()
 }
 
-// compareWithReplaced reports if an added source does not begin where a removed one has ended, which read through another queue.
+// endOfReplaced returns where the removed sources have ended that read a feed's origin through another queue, and whether one of them
+// expected the records from there on.
+func (c *Core) endOfReplaced(f *feed) (end record.Offset, expected bool) {
+	for _, p := range c.positions.byID {
+		if !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue {
+			end, expected = max(end, p.Next), expected || p.Heard || p.Inherited
+		}
+	}
+	return end, expected
+}
+
+// compareWithReplaced reports if an added source does not begin at endOfReplaced.
 func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 	a.Unread()
 	first := a.Next
-	var copied record.Offset
-	for _, p := range c.positions.byID {
-		if !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue {
-			copied = max(copied, p.Next)
-		}
-	}
+	copied, _ := c.endOfReplaced(f)
 	if f.Replace = false; first < copied {
 		c.notify(f.position, "stream %s is read through another consumer than before, or through none: messages from sequence %d to %d may "+
 			"be copied twice", f.source.Name, sequence(first), copied)
@@ -226,6 +234,10 @@ func (c *Core) ask(f *feed, limit int) {
 	t := Tail{Done: done, From: done, Filters: source.Filters(), Limit: limit, Queue: source.Queue, Seen: f.Seen, Tally: f.Tally}
 	if t.Seen != (Reached{}) { // copies that were read from the log again are newer than the row, and of the same term
 		t.Seen.End = max(t.Seen.End, done)
+	}
+	if f.takesOver = false; f.Replace && done == 0 && f.Tally == (Tally{}) {
+		end, expected := c.endOfReplaced(f)
+		t.Tally, f.takesOver = tallyAfter(end), expected
 	}
 	if source.StartSequence > 0 {
 		t.From = max(done, record.Offset(source.StartSequence-1))
@@ -262,6 +274,7 @@ func (c *Core) onOriginRead(in OriginRead) {
 	err := in.Err
 	switch {
 	case err != nil:
+		c.expectWhileRefused(f, in)
 	case !c.ready() || s.of != c.settings.Stream: // it is read again, with the new settings
 		return
 	case in.Origin != f.Origin:
@@ -281,6 +294,17 @@ func (c *Core) onOriginRead(in OriginRead) {
 	default:
 		f.trouble = err
 		c.failFeed(f, err)
+	}
+}
+
+// expectWhileRefused handles an origin that lacks a feed's queue, or needs one, and so keeps nothing for it. An error does not say
+// where the origin ends, so all its records are expected from now on.
+func (c *Core) expectWhileRefused(f *feed, in OriginRead) {
+	code := fault.CodeOf(in.Err)
+	lacksQueue := !in.Origin.IsZero() && in.Origin == f.Origin && (code == fault.UnknownQueue || code == fault.InvalidConfig)
+	if lacksQueue && !f.Heard {
+		f.Heard = true
+		c.positions.touch(f.position)
 	}
 }
 
@@ -343,7 +367,7 @@ func (c *Core) onDiverged(f *feed, end record.Offset) {
 
 // warn takes what a response has missed or changed, and reports whether the feed has a warning that it did not have.
 func (c *Core) warn(f *feed, a *Tailed) (isNew bool) {
-	if a.Missed > 0 && (f.Heard || f.Inherited || f.source.StartSequence > 0) {
+	if a.Missed > 0 && (f.Heard || f.Inherited || f.takesOver || f.source.StartSequence > 0) {
 		if isNew = !c.isRecent(f.MissedAt); isNew {
 			f.Missed = 0
 			c.out.CopyWarnings = append(c.out.CopyWarnings, fmt.Sprintf("stream %s has removed messages before they were copied", f.source.Name))
@@ -498,7 +522,7 @@ func (c *Core) problemOf(f *feed) string {
 	if c.isRecent(f.MissedAt) {
 		remedy := "raise its limits, and wait for a lag of 0 before a purge or a deletion"
 		if f.source.Queue != "" {
-			remedy += fmt.Sprintf("; let nothing else use, reset or replace consumer %s", f.source.Queue)
+			remedy += fmt.Sprintf("; let nothing else use, reset or replace consumer %s, and create it before the messages", f.source.Queue)
 		}
 		problems = append(problems, fmt.Sprintf("stream %s has removed up to %d messages before they were copied; %s", f.source.Name, f.Missed,
 			remedy))

@@ -55,8 +55,11 @@ type Tally struct {
 	MarkMs  int64         `json:"mark_ms,omitempty"`  // the next SinceMs,
 	Mark    record.Offset `json:"mark,omitempty"`     // once the reader is here
 	Gaps    int64         `json:"gaps,omitempty"`     // that were counted as missed,
-	GapsAt  record.Offset `json:"gaps_at,omitempty"`  // from here on
+	GapsAt  record.Offset `json:"gaps_at,omitempty"`  // from here on; without MarkMs, see tallyAfter
 }
+
+// tallyAfter is the Tally of a new reader that takes over at an offset, and so has missed nothing before it.
+func tallyAfter(end record.Offset) Tally { return Tally{GapsAt: end} }
 
 // Reached says that a log had an end in a leader's term. A log that later has less of that term has lost committed records.
 type Reached struct {
@@ -138,6 +141,9 @@ type tail struct {
 	began  record.Offset
 	missed int64
 
+	owed     record.Offset // nothing before it counts as missed
+	newQueue bool          // the reader has not seen its queue yet, so retention may have removed any record while there was none
+
 	// byQueue says that only the queue knows what limits have taken: the stream's start also passes records that other queues have finished.
 	byQueue bool
 
@@ -145,7 +151,10 @@ type tail struct {
 }
 
 func (c *Core) onTail(w *waiter, q Tail) (err error) {
-	t := &tail{Tail: q, req: w.Req, next: max(q.From, 0)}
+	t := &tail{Tail: q, req: w.Req, next: max(q.From, 0), owed: max(neverWrittenBefore(c.rules()), c.settings.FirstCopied)}
+	if q.Tally == tallyAfter(q.Tally.GapsAt) {
+		t.owed, t.Tally = max(t.owed, q.Tally.GapsAt), Tally{}
+	}
 	if q.Queue != "" {
 		err = c.tailQueue(t)
 	} else if c.retaining() {
@@ -213,17 +222,13 @@ func (c *Core) tailQueue(t *tail) error {
 	return nil
 }
 
-// compareQueue counts what a reader may have missed because its queue was replaced, or has other filters, since its last response.
+// compareQueue notices a queue that is new to the reader, and counts what it may have missed because the queue has other filters.
 func (c *Core) compareQueue(t *tail) {
-	q, end := t.slot.q, c.index.End()
+	q := t.slot.q
 	created, filters := q.Created().UnixNano(), int64(crc32.ChecksumIEEE([]byte(strings.Join(t.Filters, " "))))
 	switch floor := q.Floor().Next; {
-	case t.Tally.Queue == 0:
 	case t.Tally.Queue != created:
-		if from := min(max(t.next, floor), end); t.byQueue { // any record may have gone while there was no queue
-			t.missed += int64(end-from) - c.index.Count(nil, from)
-		}
-		t.Tally.Evicted = 0
+		t.newQueue, t.Tally.Evicted = true, 0
 	case t.Tally.Filters != filters && floor < t.Done: // it has passed these records with the old filters, and now acknowledges them
 		t.missed += c.index.Count(t.filter, floor) - c.index.Count(t.filter, t.Done)
 	}
@@ -241,14 +246,15 @@ func (c *Core) skipMissed(t *tail) {
 	if !t.byQueue {
 		lost = max(lost, start)
 	}
-	t.missed += int64(max(lost-max(t.next, neverWrittenBefore(c.rules()), c.settings.FirstCopied), 0))
+	t.missed += int64(max(lost-max(t.next, t.owed), 0))
 	c.noteExpired()
-	if from := max(t.next, lost); t.slot == nil && c.deletions.retainedSince(t.Tally.Deleted) {
+	unprotected := t.slot == nil || t.newQueue
+	if from := max(t.next, t.owed, lost); unprotected && (c.retaining() || c.deletions.retainedSince(t.Tally.Deleted)) {
 		t.missed += c.gapsFrom(from)
 	} else {
 		t.missed += c.deletions.since(t.Tally.Deleted, from, t.Filters)
 	}
-	t.next, t.Tally.Deleted = max(t.next, start, floor), c.deletions.total()
+	t.next, t.Tally.Deleted, t.newQueue = max(t.next, start, floor), c.deletions.total(), false
 }
 
 // missedBefore returns the start of the stream, but leaves out records of which it is known that newer ones have replaced them, or that
