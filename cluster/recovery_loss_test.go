@@ -14,7 +14,9 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -125,5 +127,37 @@ func TestAcceptLossAfterCrash(t *testing.T) {
 		if l := w.acknowledgeLost("[from 12 on]"); l.Term < meta.TermGap {
 			w.t.Errorf("no gap before term %d", l.Term)
 		}
+	})
+}
+
+// Goal: a range that a recovery gives up shows in the status of the streams that had not copied it. Method: one source has copied all,
+// and another is full after two records.
+func TestRecoverWarnsCopies(t *testing.T) {
+	withRecords(t, 1, func(w *trio) {
+		status := func(topic string) stream.SourceStatus {
+			u := streamUser{w.t, w.member(1), topic}
+			return mustCall(u, u.m.cluster.DescribeStream, stream.Describe{}).Sources[0]
+		}
+		for topic, limits := range map[string]string{"all": "", "full": `,"max_records":2,"discard_new":true`} {
+			streamUser{w.t, w.member(1), topic}.create(1, map[string]*string{config.KeyStream: new(`{"sources":[{"name":"t"}]` + limits + "}")})
+		}
+		w.within(time.Minute, "the copies", func() (any, bool) {
+			all, full := status("all"), status("full")
+			return []any{all, full}, all.Next == repairedRecords && full.Next == 2
+		})
+		w.stop(1)
+		w.damage([]uint64{5})
+		w.start(1)
+		w.awaitHealth(1, 2, "topic recover")
+		w.recoverPartition()
+		w.within(time.Minute, "the warning", func() (any, bool) {
+			s := status("full")
+			return s, strings.Contains(s.Problem, "lost messages from sequence 6 to 6")
+		})
+		w.writeUncompressed(1)
+		w.within(time.Minute, "a copy without a warning", func() (any, bool) {
+			s := status("all")
+			return s, s.Next == repairedRecords+1 && s.Problem == ""
+		})
 	})
 }

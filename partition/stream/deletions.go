@@ -12,7 +12,7 @@ package stream
 //	a purge, deletion or erasure, a time to live, the end of a schedule    this list
 //	MaxAge behind a record that stays                                      this list
 //	a read misses it in a log without compaction, as after damage          this list
-//	a rebuild misses it there                                              not here, since any log may have gaps: `cluster losses`
+//	a rebuild misses it there                                              the reader, from the recorded losses: holes.go
 //	the log loses its end                                                  onDiverged
 //	MaxAge otherwise, MaxRecords, MaxBytes, the log start                  skipMissed, or the reader's queue
 //	work queue or interest retention                                       tailQueue; all gaps if the reader had no queue, or another

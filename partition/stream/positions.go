@@ -68,6 +68,13 @@ type position struct {
 	Queue   string `json:"queue,omitempty"`   // of its source
 	Replace bool   `json:"replace,omitempty"` // it has read nothing since it was added, and may replace a source with another Queue
 
+	// See holes.go.
+	Loss     uint64        `json:"loss,omitempty"`   // the number of the last one that it has looked at
+	Earlier  Reached       `json:"earlier,omitzero"` // its position at the end of a term before Seen
+	HoleFrom record.Offset `json:"hole_from,omitempty"`
+	HoleTo   record.Offset `json:"hole_to,omitempty"`
+	HoleAt   time.Time     `json:"hole_at,omitzero"`
+
 	Retired time.Time `json:"retired,omitzero"` // when the source was removed; it continues here if it is added again
 
 	// Shown for noticeFor.
@@ -254,6 +261,7 @@ func (c *Core) checkPositions() {
 	ps.through = c.view.LogStart
 	for _, id := range slices.Sorted(maps.Keys(ps.byID)) {
 		p := ps.byID[id]
+		p.Loss, p.Earlier = 0, Reached{} // it may pass a hole whose records it had
 		if p.ahead, p.Next = p.Next, 0; !p.Mirror {
 			c.notify(p, "this stream has lost its messages after sequence %d, and copies again what follows the last copy that it has", end)
 		}

@@ -47,6 +47,7 @@ type OriginRead struct {
 	Token  uint64
 	Origin record.TopicID
 	Tailed Tailed
+	Holes  []Hole // all that are recorded for the origin
 	Err    error
 
 	Charged   int           // the bytes of the records, which count towards the owner's quotas
@@ -284,7 +285,7 @@ func (c *Core) onOriginRead(in OriginRead) {
 	case in.Tailed.End < c.done(f):
 		err = c.onShrunk(f, in.Tailed.End)
 	default:
-		c.onTailed(f, r, in.Tailed)
+		c.onTailed(f, r, in.Tailed, in.Holes)
 	}
 	switch {
 	case err == nil:
@@ -332,7 +333,7 @@ func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
 	isNew := !f.Origin.IsZero() || fault.CodeOf(f.trouble) == fault.UnknownTopicOrPartition // so all its records are expected
 	f.Unsearched = f.Origin.IsZero() && !f.Mirror && c.index.End() > neverWrittenBefore(c.rules())
 	f.Origin, f.Next, f.Seen, f.Heard, f.Started, f.Inherited = origin, 0, Reached{}, isNew && f.source.StartTime == nil, false, false
-	f.Tally = Tally{}
+	f.Tally, f.Loss, f.Earlier = Tally{}, 0, Reached{}
 	c.retag(f.position)
 	f.savedAt, f.pending, f.refusal, f.heard, f.again = c.positions.demandSave(f.position), 0, nil, time.Time{}, retry{}
 	return nil
@@ -365,9 +366,14 @@ func (c *Core) onDiverged(f *feed, end record.Offset) {
 	f.Next, f.Seen, f.pending, f.savedAt = min(f.Next, end), Reached{}, 0, c.positions.demandSave(f.position)
 }
 
+// expects reports whether it is a loss for a feed if its origin lacks records. A new one takes the origin as it finds it.
+func (f *feed) expects() bool {
+	return f.Heard || f.Inherited || f.takesOver || f.source.StartSequence > 0
+}
+
 // warn takes what a response has missed or changed, and reports whether the feed has a warning that it did not have.
 func (c *Core) warn(f *feed, a *Tailed) (isNew bool) {
-	if a.Missed > 0 && (f.Heard || f.Inherited || f.takesOver || f.source.StartSequence > 0) {
+	if a.Missed > 0 && f.expects() {
 		if isNew = !c.isRecent(f.MissedAt); isNew {
 			f.Missed = 0
 			c.out.CopyWarnings = append(c.out.CopyWarnings, fmt.Sprintf("stream %s has removed messages before they were copied", f.source.Name))
@@ -430,8 +436,12 @@ func (c *Core) holdsNamed(f *feed, a *Tailed) bool {
 }
 
 // onTailed takes a response of the feed's origin. r is nil unless it is that of a round.
-func (c *Core) onTailed(f *feed, r *copyRound, a Tailed) {
+func (c *Core) onTailed(f *feed, r *copyRound, a Tailed, holes []Hole) {
 	warned := c.warn(f, &a)
+	warned = c.warnOfHoles(f, holes) || warned
+	if a.Seen.Term != f.Seen.Term && f.Seen.Term != 0 {
+		f.Earlier = Reached{f.Seen.Term, c.done(f)}
+	}
 	if f.Replace && c.sourcing.built { // so the sources that it replaces are retired
 		c.compareWithReplaced(f, a)
 	}
@@ -526,6 +536,9 @@ func (c *Core) problemOf(f *feed) string {
 		}
 		problems = append(problems, fmt.Sprintf("stream %s has removed up to %d messages before they were copied; %s", f.source.Name, f.Missed,
 			remedy))
+	}
+	if c.isRecent(f.HoleAt) {
+		problems = append(problems, f.describeHoles())
 	}
 	if c.isRecent(f.UnsureAt) {
 		problems = append(problems, fmt.Sprintf("stream %s has no record of whether its older rollups, such as those from release 0.3.0, "+

@@ -76,12 +76,27 @@ func (o *originReader) read(r stream.ReadOrigin, deadline time.Time, done func(s
 	c.Cluster.Tail(at, r.Tail, func(a stream.Tailed, err error) {
 		o.h.originReads.Add(-reads)
 		in := stream.OriginRead{Origin: origin.ID, Tailed: a, Err: cmp.Or(o.authorize(&r.Source, origin.Name), err), Throttled: throttled}
+		in.Holes = holesOf(meta.LossesOf(c.Table(), origin.ID), number)
 		if in.Err == nil && len(a.Records) > 0 {
 			o.admit(&r.Source, &in)
 		}
 		in.Throttled = min(in.Throttled, maxDebt)
 		done(in)
 	})
+}
+
+// holesOf returns the lost ranges of a partition, but for a lost end, which the epochs of its log show.
+func holesOf(losses []meta.Loss, p record.Partition) (holes []stream.Hole) {
+	for _, l := range losses {
+		for _, r := range l.Ranges {
+			if r.To != meta.OpenEnd && (l.Partition == p || l.Partition == meta.AllPartitions) {
+				holes = append(holes, stream.Hole{
+					Span: stream.Span{From: r.From, To: r.To}, Loss: l.Number, Term: record.Epoch(l.Term), Acknowledged: l.Acknowledged,
+				})
+			}
+		}
+	}
+	return holes
 }
 
 // admit charges the records of a response to the source's owner, and says what their rollups may do.
