@@ -106,6 +106,28 @@ func TestAdminAccess(t *testing.T) {
 	b.sees(".empty", "No password is stored")
 }
 
+// Goal: the error that ends the feed of a user who has lost access does not replace the last state. Method: a second instance of the
+// module reads a feed with the error right after its snapshot, which a node sends only by chance.
+func TestAdminFeedEndsWithError(t *testing.T) {
+	s := startNode(t, cluster.Config{Security: cluster.Security{AdminPassword: adminPassword}})
+	b := s.signIn(startBrowser(t), "admin", adminPassword)
+	b.visit("access")
+	got := eval[string](b, `import('./console/live.js?second').then(async ({connect, live}) => {
+		const real = window.fetch;
+		window.fetch = async (address, options) => {
+			if (!String(address).endsWith('live')) return real(address, options);
+			window.fetch = real;
+			return new Response('event: snapshot\ndata: {"member": 7}\n\ndata: {"error": {"message": "denied"}}\n\n');
+		};
+		connect();
+		while (!live.goneSince) await new Promise(done => setTimeout(done, 10));
+		return JSON.stringify(live.state);
+	})`)
+	if want := `{"member":7}`; got != want {
+		t.Errorf("the state is %s, want %s", got, want)
+	}
+}
+
 // Goal: quotas are set, changed and removed, in a list that the node paginates. Method: the Go client has the truth.
 func TestAdminQuotas(t *testing.T) {
 	browser, s := startBrowser(t), openMember(t)

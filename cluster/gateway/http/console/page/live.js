@@ -77,6 +77,7 @@ async function listen(signal) {
   let timer = wait(), event = '';
   try {
     for await (const line of lines('live', AbortSignal.any([signal, silent.signal]), 'text/event-stream')) {
+      if (line === '') event = ''; // the error that ends a feed has no name, and must not pass for a state
       if (line.startsWith('event:')) event = line.slice(6).trim();
       if (!line.startsWith('data:') || (event !== 'snapshot' && event !== 'change')) continue;
       clearTimeout(timer);
