@@ -32,6 +32,10 @@ type Record struct {
 	//
 	// Unstable: they are for the engine.
 	StoredKey, StoredValue []byte
+	// Warn lets a Step put a warning into the connector's status. It reveals no record data. Warn is set only during a Step, and may be nil.
+	//
+	// Unstable: it is for the engine.
+	Warn func(warning string)
 }
 
 // Partition identifies a partition of a topic.

@@ -2,8 +2,10 @@ package transform
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -12,15 +14,24 @@ import (
 // maxAliases bounds the transforms of a chain, and its predicates.
 const maxAliases = 256
 
+// maxWarnings bounds the warnings that wait for TakeWarnings.
+const maxWarnings = 100
+
 // Chain is the ordered list of a connector's single message transforms (SMTs). It is used by one goroutine at a time. A nil Chain
 // is empty.
-type Chain struct{ links []link }
+type Chain struct {
+	links []link
+
+	mu       sync.Mutex
+	warnings map[string]bool // that TakeWarnings has not returned yet
+}
 
 type link struct {
 	alias  string
 	step   connect.Step
 	when   test // nil: always
 	negate bool
+	warn   func(string)
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -35,11 +46,11 @@ func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Pr
 	tests, problems := newTests(c)
 	names, more := aliases(c, "transforms")
 	problems = append(problems, more...)
-	chain := &Chain{}
+	chain := &Chain{warnings: map[string]bool{}}
 	for _, alias := range names {
 		prefix := "transforms." + alias + "."
 		l, more := newLink(c.Below(prefix), kinds, tests)
-		l.alias = alias
+		l.alias, l.warn = alias, func(warning string) { chain.warn("transform " + alias + ": " + warning) }
 		chain.links = append(chain.links, l)
 		problems = append(problems, below(prefix, more)...)
 	}
@@ -60,11 +71,13 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			continue
 		}
 		was := r.Value
+		r.Warn = l.warn
 		if l.masked != nil && len(columns.traces) > 0 {
 			keep, err = columns.mask(&l, r, &was)
 		} else {
 			keep, err = l.step(r)
 		}
+		r.Warn = before.Warn
 		if err != nil {
 			*r = before
 			return false, fmt.Errorf("transform %s: %w", l.alias, err)
@@ -76,6 +89,26 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	}
 	columns.rewrite(r)
 	return true, nil
+}
+
+func (c *Chain) warn(warning string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.warnings) < maxWarnings {
+		c.warnings[warning] = true
+	}
+}
+
+// TakeWarnings returns what steps have reported to connect.Record.Warn since the last call. Any goroutine may call it.
+func (c *Chain) TakeWarnings() []string {
+	if c == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := slices.Sorted(maps.Keys(c.warnings))
+	clear(c.warnings)
+	return all
 }
 
 // Keys describes the settings that the aliases in c accept below transforms.ALIAS and predicates.ALIAS, with fully qualified

@@ -6,6 +6,7 @@ package transform
 //	regex=\d+   "c3NuIDEyMw==" (ssn 123)   the base64 of "ssn " and the mask
 //	regex=\d+   "bm8=" (no)                unchanged
 //	regex=.+    any                        the mask, as text: such a pattern needs no decoding, and also hides bytes that are no text
+//	regex=\d+   "/xCr" (no text)           unchanged, with a warning
 //
 // Users choose hex in order to work on that text, so a mask of a part of it stands too, unless the bytes have a match.
 
@@ -85,7 +86,11 @@ func masksEverything(c connect.Config) bool {
 		return false
 	}
 	leavesPart := func(text string) bool { return re.ReplaceAllLiteralString(text, "") != "" }
-	return !slices.ContainsFunc([]string{"00", "AA==", strings.Repeat(alphabet, 20)}, leavesPart)
+	samples := []string{"00", "AA==", strings.Repeat(alphabet, 20)}
+	for _, c := range alphabet { // \w.* leaves a slash at the start
+		samples = append(samples, strings.Repeat(string(c), 4))
+	}
+	return !slices.ContainsFunc(samples, leavesPart)
 }
 
 func decodeBytes(tree any, kind string) any {

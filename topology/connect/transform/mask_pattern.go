@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"hash"
 	"slices"
 	"strings"
@@ -48,10 +50,13 @@ type masking struct {
 	finders []finder
 	hash    hash.Hash // may be nil
 	room    int       // what is left of maxGrowth
+
+	everything bool         // see masksEverything
+	warn       func(string) // of the current record; may be nil
 }
 
 func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
-	m := &masking{}
+	m := &masking{everything: masksEverything(c)}
 	names := c.List("patterns")
 	if len(names) == 0 && c["regex"] == "" {
 		names = []string{"ip", "email", "card"}
@@ -73,10 +78,10 @@ func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
 		m.hash = hmac.New(sha256.New, []byte(key))
 	}
 	fields, problems := fieldsOf(c, "fields", c.List("fields")...)
-	return func(v data.Value, _ *connect.Record) (_ data.Value, err error) {
-		m.room = maxGrowth
+	return func(v data.Value, r *connect.Record) (_ data.Value, err error) {
+		m.room, m.warn = maxGrowth, r.Warn
 		if len(fields) == 0 {
-			v.Tree, err = m.tree(v)
+			v.Tree, err = m.tree(v, "")
 			return v, err
 		}
 		return m.fields(v, fields)
@@ -113,45 +118,64 @@ func (m *masking) fields(v data.Value, fields []*Field) (data.Value, error) {
 	v, err := defaults(false).own(v)
 	for i := 0; i < len(fields) && err == nil; i++ {
 		if field, ok := fields[i].Get(v); ok {
-			field.Tree, err = m.tree(field)
+			field.Tree, err = m.tree(field, fields[i].name)
 			v.Tree = withMember(v.Tree.(data.Object), fields[i].in(v), field.Tree)
 		}
 	}
 	return v, err
 }
 
-// tree masks all strings, and bytes that are text. Field names and map keys are unchanged.
-func (m *masking) tree(v data.Value) (_ any, err error) {
+// tree masks all strings, and bytes that are text. Field names and map keys are unchanged. name is that of the nearest field.
+func (m *masking) tree(v data.Value, name string) (_ any, err error) {
 	switch tree := v.Tree.(type) {
 	case string:
 		if v.Schema == nil || v.Schema.Name != data.NameUUID && v.Schema.Name != data.NameZonedTimestamp {
 			return m.text(tree)
 		}
 	case []byte:
-		if utf8.Valid(tree) {
-			masked, err := m.text(string(tree))
-			return []byte(masked), err
-		}
+		return m.bytes(tree, name)
 	case []any:
 		out := slices.Clone(tree)
 		for i := 0; i < len(out) && err == nil; i++ {
-			out[i], err = m.tree(v.Element(out[i]))
+			out[i], err = m.tree(v.Element(out[i]), name)
 		}
 		return out, err
 	case data.Object:
 		out := slices.Clone(tree)
 		for i := 0; i < len(out) && err == nil; i++ {
-			out[i].Value, err = m.tree(v.Member(i))
+			out[i].Value, err = m.tree(v.Member(i), out[i].Name)
 		}
 		return out, err
 	case data.Map:
 		out := slices.Clone(tree)
 		for i := 0; i < len(out) && err == nil; i++ {
-			out[i].Value, err = m.tree(v.Element(out[i].Value))
+			out[i].Value, err = m.tree(v.Element(out[i].Value), name)
 		}
 		return out, err
 	}
 	return v.Tree, nil
+}
+
+// bytes does not search binary data: a match by chance would damage a picture, and text in another encoding would be missed.
+func (m *masking) bytes(b []byte, name string) ([]byte, error) {
+	text := string(b)
+	switch {
+	case utf8.Valid(b):
+	case m.everything: // as in a sink, which sees base64
+		text = base64.StdEncoding.EncodeToString(b)
+	default:
+		subject := "a key or value"
+		if name != "" {
+			subject = fmt.Sprintf("field %.100q", name)
+		}
+		if m.warn != nil {
+			m.warn(subject + " has bytes that are not UTF-8, which MaskPattern cannot search, so they have passed unmasked: hide them " +
+				"in an earlier MaskPattern with regex=.+ and fields, drop them with ReplaceField, or list only the other fields in fields")
+		}
+		return b, nil
+	}
+	masked, err := m.text(text)
+	return []byte(masked), err
 }
 
 // text matches all patterns against the original s, so that none matches in another's mask. Overlapping matches are masked as

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/integration"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -82,6 +85,32 @@ func TestMaskPatternAmidNoise(t *testing.T) {
 		in := noise() + " " + secret + " " + noise()
 		if got := applied(chain, data.Text(in)); got[0] != '"' || strings.Contains(got, secret) || strings.Contains(got, "5555 5555") {
 			t.Fatalf("%q: %s", in, got)
+		}
+	}
+}
+
+// Goal: bytes that are no text are masked or warned of, in a source and in a sink, and the remedies end the warning.
+func TestMaskPatternOnBinaryData(t *testing.T) {
+	const encoded = "/2FAYi5vcmc="
+	for _, b := range []any{[]byte("\xffa@b.org"), encoded} {
+		for line, want := range map[string]struct{ masks, warns bool }{
+			"MaskPattern":                                      {false, true},
+			`MaskPattern ; regex=\w.*`:                         {false, true},
+			"MaskPattern ; regex=.{4,}":                        {false, true},
+			"MaskPattern ; fields=t":                           {false, false},
+			"MaskPattern ; regex=.+ ; fields=b || MaskPattern": {true, false},
+			"ReplaceField ; exclude=b || MaskPattern":          {true, false},
+		} {
+			r := connect.Record{
+				Topic: "t", Value: data.Value{Tree: data.Object{{Name: "b", Value: b}, {Name: "t", Value: ""}}},
+				Headers: []record.Header{{Key: change.HeaderTypes, Value: []byte(`{"b":"bytes"}`)}},
+			}
+			chain := chainOf(t, line)
+			_, err := chain.Apply(&r)
+			got, warnings := string(data.AppendJSON(nil, r.Value)), strings.Join(chain.TakeWarnings(), "")
+			if err != nil || strings.Contains(got, encoded) == want.masks || strings.Contains(warnings, `field "b" has bytes`) != want.warns {
+				t.Errorf("%s on %T: got %s with %q, %v", line, b, got, warnings, err)
+			}
 		}
 	}
 }
