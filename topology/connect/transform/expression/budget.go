@@ -41,6 +41,9 @@ func (b *budget) weigh(x any, depth int) error {
 		return b.pay(fullBudget)
 	}
 	err := b.pay(valueCost + depth) // toJSON indents
+	if number, ok := x.(inexact); ok {
+		return b.pay(len(number.digits))
+	}
 	switch r := reflect.ValueOf(x); r.Kind() {
 	case reflect.String:
 		return b.pay(r.Len())
@@ -108,11 +111,20 @@ func (b *budget) functions() []expr.Option {
 type metering struct {
 	names map[string]bool
 	steps func(pattern string) int // the steps that a pattern may take for each byte; nil means its length
+	opens *opening                 // may be nil
 	err   error
 }
 
 // Visit is called for each node after its children.
 func (m *metering) Visit(node *ast.Node) {
+	if m.opens != nil {
+		if m.opens.inserted[*node] { // a < b < c has b twice
+			return
+		}
+		source := m.opens.sourceOf(*node)
+		m.opens.visit(*node)
+		defer func() { m.opens.sources[*node] = source }() // the node may be replaced by then
+	}
 	switch n := (*node).(type) {
 	case *ast.IdentifierNode:
 		m.names[n.Value] = true

@@ -39,9 +39,10 @@ type step struct {
 // computed is a field with its expression.
 type computed struct {
 	*program
-	field *transform.Field
-	cast  data.Type // 0 keeps the type of the result
-	from  []string  // the field that it only copies, or nil
+	field  *transform.Field
+	cast   data.Type // 0 keeps the type of the result
+	from   []string  // the field that it only copies, or nil
+	choice *choice
 }
 
 func newStep(c connect.Config) (connect.Step, []connect.Problem) {
@@ -69,7 +70,9 @@ func newStep(c connect.Config) (connect.Step, []connect.Problem) {
 	}
 	for _, name := range names {
 		to, _ := transform.ScalarType(c["cast."+name])
-		s.fields = append(s.fields, computed{compile("set." + name), transform.NewField(name), to, transform.CopiedField(c["set."+name])})
+		source := c["set."+name]
+		field := computed{compile("set." + name), transform.NewField(name), to, transform.CopiedField(source), newChoice(source)}
+		s.fields = append(s.fields, field)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Below("cast."))) {
 		if _, ok := transform.ScalarType(c["cast."+name]); !ok || !slices.Contains(names, name) {
@@ -98,8 +101,8 @@ func (s *step) apply(r *connect.Record) (keep bool, err error) {
 			return false, err
 		}
 	}
-	for i, original := 0, r.Value; i < len(s.fields) && r.Value.Tree != nil; i++ {
-		if r.Value, err = s.set(r.Value, original, s.fields[i]); err != nil {
+	for i, original := 0, *r; i < len(s.fields) && r.Value.Tree != nil; i++ {
+		if r.Value, err = s.set(r.Value, &original, s.fields[i]); err != nil {
 			return false, err
 		}
 	}
@@ -118,14 +121,20 @@ func (s *step) route(r *connect.Record) error {
 	return transform.Route(r, name)
 }
 
-func (s *step) set(v, original data.Value, c computed) (data.Value, error) {
+func (s *step) set(v data.Value, original *connect.Record, c computed) (data.Value, error) {
 	result, err := s.machine.run(c.program)
 	if err != nil {
 		return v, err
 	}
-	to, err := c.valueOf(result, v)
-	if exact, ok := c.exactCopy(original); ok {
-		to.Tree = exact
+	var to data.Value
+	var isExact bool
+	if c.cast == 0 && v.Schema != nil {
+		to, isExact = c.choice.exact(result, original)
+	} else if c.cast == 0 {
+		to.Tree, isExact = c.exactCopy(original.Value)
+	}
+	if !isExact {
+		to, err = c.valueOf(s.narrow(result, c, v.Schema != nil), v)
 	}
 	if err == nil {
 		v, err = c.field.Set(v, to)
@@ -136,10 +145,32 @@ func (s *step) set(v, original data.Value, c computed) (data.Value, error) {
 	return v, nil
 }
 
-// exactCopy returns a copied field that may have more digits than the floats of an expression. With a schema, the field's type is that
-// of the expression's result.
+// narrow opens a result for valueOf, and warns of what the field's type will lose.
+func (s *step) narrow(result any, c computed, hasSchema bool) any {
+	var lost losses
+	if s.machine.hasInexact {
+		u := prints
+		if hasSchema && c.cast == 0 {
+			u = computes
+		}
+		result = lost.open(result, u)
+	}
+	switch t, _ := result.(time.Time); {
+	case lost.infinity:
+		s.machine.warn(c.key + " has written an infinite date or timestamp as an ordinary one: " + infinityRemedy)
+	case lost.digits:
+		s.machine.warn(fmt.Sprintf("%s has written a decimal as a float, which has fewer digits: set cast.%s to string, or to float64 to "+
+			"accept that", c.key, strings.TrimPrefix(c.key, "set.")))
+	case t.Nanosecond()%1e6 != 0 && (hasSchema || c.cast != 0):
+		s.machine.warn(c.key + " has cut a time to milliseconds: write it as text with (…).Format('2006-01-02T15:04:05.999999999Z'), " +
+			"or accept that with (…).Truncate(duration('1ms'))")
+	}
+	return result
+}
+
+// exactCopy returns a copied field of a value without a schema, with the order of its members and the form of its numbers.
 func (c computed) exactCopy(v data.Value) (tree any, ok bool) {
-	if c.from == nil || c.cast != 0 || v.Schema != nil {
+	if c.from == nil {
 		return nil, false
 	}
 	for _, name := range c.from {
@@ -179,7 +210,9 @@ func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
 	}
 	switch tree := v.Tree.(type) {
 	case time.Time:
-		v = data.Value{Schema: timestampSchema, Tree: time.UnixMilli(tree.UnixMilli()).UTC()}
+		if in.Schema != nil {
+			v = data.Value{Schema: timestampSchema, Tree: time.UnixMilli(tree.UnixMilli()).UTC()}
+		}
 	case bool:
 		v.Schema = scalarSchemas[data.TypeBoolean]
 	case int64:

@@ -38,7 +38,7 @@ func Filter(source string) (match func(*connect.Record) (bool, error), err error
 	if all.steps > mostSteps {
 		return nil, refuse("the patterns of the filter repeat too much")
 	}
-	m := &machine{steps: pattern.Steps}
+	m := &machine{steps: pattern.Steps, isSearch: true}
 	p, err := m.compile("the filter", source)
 	if err != nil {
 		return nil, refuse("the filter %v", err)

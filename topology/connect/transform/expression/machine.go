@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/expr-lang/expr"
+	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/file"
 	"github.com/expr-lang/expr/vm"
 
@@ -40,6 +40,19 @@ type machine struct {
 	named map[string]bool          // names that any expression uses; only those are built from a record
 	steps func(pattern string) int // for metering
 	budget
+
+	// See inexact.go. A search has no status to warn in, and no operands.
+	isSearch   bool
+	operands   []*operand
+	loaded     int          // counts the records
+	hasInexact bool         // in scope
+	warnTo     func(string) // of the current record; may be nil
+}
+
+func (m *machine) warn(warning string) {
+	if m.warnTo != nil {
+		m.warnTo(warning)
+	}
 }
 
 type program struct {
@@ -62,9 +75,13 @@ func (m *machine) compile(key, source string) (*program, error) {
 	// Types are checked first, since metering hides them.
 	_, err := expr.Compile(source, append(slices.Clip(options), expr.Optimize(false))...)
 	meter := &metering{names: map[string]bool{}, steps: m.steps}
+	if !m.isSearch {
+		meter.opens = &opening{m, key, map[ast.Node]string{}, map[ast.Node]bool{}}
+	}
 	var code *vm.Program
 	if err == nil {
-		code, err = expr.Compile(source, slices.Concat(options, m.functions(), []expr.Option{expr.Optimize(false), expr.Patch(meter)})...)
+		options = append(options, expr.Function(openName, m.open), expr.Optimize(false), expr.Patch(meter))
+		code, err = expr.Compile(source, slices.Concat(options, m.functions())...)
 	}
 	if wrong, ok := errors.AsType[*file.Error](err); ok {
 		return nil, fmt.Errorf("is no expression: %s, at %s", wrong.Message, place(wrong))
@@ -86,15 +103,16 @@ func place(e *file.Error) string { return fmt.Sprintf("line %d, column %d", e.Li
 // load sets the record that expressions see.
 func (m *machine) load(r *connect.Record) {
 	m.scope = scope{Topic: r.Topic, Partition: -1, Offset: -1, Time: r.Time.UTC()}
-	m.left = fullBudget
+	m.left, m.hasInexact, m.warnTo = fullBudget, false, r.Warn
+	m.loaded++
 	if r.Place.Topic != "" {
 		m.scope.Partition, m.scope.Offset = int(r.Place.Number), int(r.Place.Offset)
 	}
 	if m.named["value"] {
-		m.scope.Value = plain(r.Value)
+		m.scope.Value = m.plain(r.Value)
 	}
 	if m.named["key"] {
-		m.scope.Key = plain(r.Key)
+		m.scope.Key = m.plain(r.Key)
 	}
 	if m.named["headers"] {
 		m.scope.Headers = make(map[string]any, len(r.Headers))
@@ -105,8 +123,10 @@ func (m *machine) load(r *connect.Record) {
 }
 
 // plain normalizes a value to one integer type, one float type and one time type, and bytes to text.
-func plain(v data.Value) any {
-	if t, ok := v.Time(); ok {
+func (m *machine) plain(v data.Value) any {
+	if t, ok := v.Time(); ok && isInfinite(t) {
+		return m.admit(inexact{near: t})
+	} else if ok {
 		return t
 	}
 	switch tree := v.Tree.(type) {
@@ -121,30 +141,39 @@ func plain(v data.Value) any {
 	case float32:
 		return float64(tree)
 	case data.Decimal:
-		f, _ := strconv.ParseFloat(tree.String(), 64) // overflow gives infinity
-		return f
+		return m.admit(floatOf(tree))
 	case []byte:
 		return string(tree)
 	case []any:
 		out := make([]any, len(tree))
 		for i, element := range tree {
-			out[i] = plain(v.Element(element))
+			out[i] = m.plain(v.Element(element))
 		}
 		return out
 	case data.Object:
 		out := make(map[string]any, len(tree))
 		for i, member := range tree {
-			out[member.Name] = plain(v.Member(i))
+			out[member.Name] = m.plain(v.Member(i))
 		}
 		return out
 	case data.Map:
 		out := make(map[string]any, len(tree))
 		for _, e := range tree {
-			out[string(data.AppendText(nil, data.Value{Tree: e.Key}))] = plain(v.Element(e.Value))
+			out[string(data.AppendText(nil, data.Value{Tree: e.Key}))] = m.plain(v.Element(e.Value))
 		}
 		return out
 	}
 	return v.Tree
+}
+
+// admit notes an inexact that enters the scope.
+func (m *machine) admit(x any) any {
+	special, isInexact := x.(inexact)
+	if isInexact && m.isSearch {
+		return special.near
+	}
+	m.hasInexact = m.hasInexact || isInexact
+	return x
 }
 
 // run hides the library's errors, since they quote values.
