@@ -54,6 +54,9 @@ type part struct {
 
 	newEpoch bool // leaderEpoch may not be committed yet
 
+	transformed record.Offset // noteFiltered has seen the earlier records
+	deletion    deletion
+
 	copyState copyState
 	ancestry  ancestry // known only if the sink had no lineage
 }

@@ -30,7 +30,7 @@ type Attempt struct {
 	Task connect.Task
 
 	Transform  connect.Step      // nil: none
-	Chain      *transform.Chain  // of Transform, for Describe; may be nil
+	Chain      *transform.Chain  // of Transform, for Describe and its warnings; may be nil
 	Key, Value connect.Converter // this attempt's own
 
 	// Rows returns the reader that replaces the converters for a topic, or nil if the converters apply. Rows may be nil.

@@ -60,6 +60,7 @@ const (
 	growthForm  = " partitions=%d reordered=%d"
 	expiryForm  = " began=%d cleaned=%d expired=%d stale=%t returned=%t empty=%t start=%d"
 	dayFirstKey = " dayfirst="
+	filteredKey = " filtered=true"
 	missedKey   = " missed="
 	receiptKey  = " receipt="
 	incidentKey = " incidents="
@@ -82,6 +83,9 @@ func (n note) String() string {
 	if n.dayFirstAt > 0 {
 		optional += fmt.Sprintf("%s%d", dayFirstKey, n.dayFirstAt)
 	}
+	if n.filtered {
+		optional += filteredKey
+	}
 	if n.receipt != "" {
 		optional += receiptKey + n.receipt
 	}
@@ -96,6 +100,7 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 	if text, branch := history.Split(o.Metadata); err == nil && strings.Contains(text, " leader=") {
 		n.branch = branch
 		n.drops = task.ReadDrops(text)
+		n.filtered = strings.Contains(text, filteredKey)
 		_, n.incidents, _ = strings.Cut(text, incidentKey)
 		_, n.receipt, _ = strings.Cut(text, receiptKey)
 		n.receipt, _, _ = strings.Cut(n.receipt, " ")

@@ -207,7 +207,9 @@ func TestStoredHistory(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(string(sample)), "\n")
 	bound := sentBound{12, boundExact, 13, 14, 16, 15}
 	branch := history.Branch{ID: "c", Parent: "b", Start: 5}
-	want := note{1, "a", 15, 7, lineage{2002, 16, 9, true, branch, 11, bound, growthNote{}, tombstoneNote{}, 0, "e30", "", 0, task.Drops{}}}
+	want := note{1, "a", 15, 7, lineage{
+		2002, 16, 9, true, branch, 11, bound, growthNote{}, tombstoneNote{}, 0, "e30", "", 0, task.Drops{}, false,
+	}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
 	}

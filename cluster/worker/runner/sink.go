@@ -65,7 +65,8 @@ type sink struct {
 	fetchedAt  time.Time // when commitPaced last committed
 	rejectedAt time.Time // when keepRejected did
 
-	reported map[uint32]time.Time // when keepIncident last stored each subject
+	reported     map[uint32]time.Time // when keepIncident last stored each subject
+	stepWarnings stepWarnings
 
 	receipts map[connect.Partition]string // shared with a history.ReceiptKeeper
 
@@ -89,7 +90,7 @@ func runSink(s *taskEnv, t times) error {
 	}
 	for held, dropped := (heldTopics{}), (droppedByPartition{}); t.attemptCtx.Err() == nil; {
 		k := &sink{taskEnv: s, times: t, table: s.Port.Table(), letters: newEncoder(s, nil), passed: map[*part]record.Offset{}}
-		k.dropped = dropped
+		k.dropped, k.reported, k.stepWarnings = dropped, map[uint32]time.Time{}, stepWarnings{}
 		var err error
 		if k.parts, err = s.assign(k.table); err != nil {
 			return err
@@ -128,7 +129,6 @@ func (k *sink) run() error {
 	}
 	k.plugin = k.Plugin.Sink(k.Task)
 	if plugin, ok := k.plugin.(history.Reporter); ok {
-		k.reported = map[uint32]time.Time{}
 		plugin.ReportTo(k.keepIncident)
 	}
 	if err := k.beginBounds(); err != nil {
@@ -278,8 +278,9 @@ func (k *sink) settle() error {
 	k.reportInputs()
 	k.reportCopies(nil)
 	k.noteKeptRows()
+	ofSteps := k.stepWarnings.recent(k.taskEnv, k.keepIncident) // first, so that they are no earlier incidents
 	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(), k.growthWarnings(), k.reorderWarnings(),
-		k.tombstoneWarnings(), k.withheldWarnings(), k.dayFirstWarnings())
+		k.tombstoneWarnings(), k.withheldWarnings(), k.dayFirstWarnings(), k.filterWarnings(), ofSteps)
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
 	}
@@ -355,12 +356,15 @@ func (k *sink) prepare(f *fetched, r *connect.Record) (bad recordError, keep boo
 	if bad.err != nil {
 		return bad, true
 	}
-	_, f.envelope = change.Of(r.Value)
+	var c change.Change
+	c, f.envelope = change.Of(r.Value)
 	if k.Transform == nil {
 		return bad, true
 	}
 	bad.stage = stageTransform
-	keep, bad.err = k.Transform(r)
+	if keep, bad.err = k.Transform(r); bad.err == nil {
+		k.noteFiltered(f, c.Op, keep)
+	}
 	return bad, keep
 }
 

@@ -52,6 +52,7 @@ type lineage struct {
 	receipt    string        // see history.ReceiptKeeper
 	missed     record.Offset // earlier records were deleted before the sink read them; see checkGaps
 	drops      task.Drops    // before the offset, without a cause; see keepDrops
+	filtered   bool          // a transform has dropped an update or a deletion; see noteFiltered
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
@@ -151,6 +152,7 @@ func (k *sink) copyLineages(ctx context.Context) error {
 func (p *part) lineageNote() note {
 	n := note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
 	n.missed, n.lacksDeletes, n.hasReturned, n.growthNote, n.receipt = 0, false, false, growthNote{}, ""
+	n.filtered = false
 	return n
 }
 

@@ -121,11 +121,12 @@ func beginWriter(ctx context.Context, s *taskEnv) (*writer, connect.Resume, *ori
 
 func (r *source) read() error {
 	var measured time.Time
+	ofSteps := stepWarnings{}
 	for r.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(measured) >= tickInterval {
 			measured = now
 			lag, ofMirror := r.measureMirror()
-			r.measure(r.plugin, lag, slices.Concat(r.warnings(), r.deletionWarnings(), ofMirror)...)
+			r.measure(r.plugin, lag, slices.Concat(ofSteps.recent(r.taskEnv, r.keepIncident), r.warnings(), r.deletionWarnings(), ofMirror)...)
 		}
 		if err := r.acknowledge(r.calls); err != nil {
 			return err

@@ -1,0 +1,72 @@
+package runner
+
+// Transforms can make a target differ from its source without an error, in two ways:
+//
+//   - A step reports that it has changed or missed a value; see connect.Record.Warn. That is an incident of a source or a sink.
+//   - A step of a sink drops the update or the deletion of a row, which then stays in the target as it was. The offset of the partition
+//     keeps that until a user sets it. A deletion needs only one of its event and its tombstone.
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/connect/change"
+)
+
+const maxStepWarnings = 100
+
+// stepWarnings has when the steps last gave each warning, in Unix seconds.
+type stepWarnings map[string]int64
+
+// recent adds the new warnings of the chain, which keep stores for later attempts, and returns those of the last hour.
+func (w stepWarnings) recent(s *taskEnv, keep func(subject, warning string)) []string {
+	maps.DeleteFunc(w, func(_ string, at int64) bool { return !s.isRecent(at) })
+	for _, text := range s.Chain.TakeWarnings() {
+		if text += ". This warning ends an hour after the last such record"; len(w) < maxStepWarnings || w[text] != 0 {
+			w[text] = s.Task.Now().Unix()
+			keep(text, text)
+		}
+	}
+	return slices.Sorted(maps.Keys(w))
+}
+
+// deletion is a partition's last record, if that is a delete event.
+type deletion struct {
+	key         []byte
+	kept        bool
+	wasFiltered bool // lineage.filtered before it
+}
+
+// noteFiltered takes each record that has passed the transforms or was dropped by them. op is that of its envelope, or "".
+func (k *sink) noteFiltered(f *fetched, op string, kept bool) {
+	p, last := f.part, f.part.deletion
+	if !k.deletesRows() || f.Offset < p.transformed { // a merger may prepare a record again
+		return
+	}
+	p.transformed, p.deletion = f.Offset+1, deletion{}
+	if op == change.OpDelete {
+		p.deletion = deletion{bytes.Clone(f.Key), kept, p.filtered}
+	}
+	switch {
+	case f.Value == nil && last.key != nil && bytes.Equal(last.key, f.Key):
+		if kept && !last.kept {
+			p.filtered = last.wasFiltered
+		}
+	case kept || op == change.OpCreate || op == change.OpRead:
+	case op == change.OpTruncate || f.Key != nil && f.isChange(): // a row without an envelope may be an update
+		p.filtered = true
+	}
+}
+
+func (k *sink) filterWarnings() (all []string) {
+	for _, p := range k.parts {
+		if name := p.topic.Name; p.filtered {
+			all = append(all, fmt.Sprintf("a transform has dropped updates or deletions of topic %s, so the target may keep stale rows: remove "+
+				"the cause, or filter in an SQL view, which deletes the rows that stop matching. Then %s. Setting those offsets unchanged "+
+				"only clears this warning", name, RebuildAdvice(k.Plugin.Name, k.name, name)))
+		}
+	}
+	return slices.Compact(all)
+}

@@ -1,0 +1,131 @@
+//go:build node || integration
+
+package runner_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
+)
+
+// envelopes decodes an operation as its change event.
+type envelopes struct{ text }
+
+func (envelopes) Decode(_ string, op []byte) (data.Value, error) {
+	row := data.Object{{Name: "photo", Value: []byte{0xff}}}
+	return data.Value{Tree: data.Object{{Name: "before", Value: row}, {Name: "after", Value: row}, {Name: "op", Value: string(op)}}}, nil
+}
+
+// writeOperations writes an operation of one key for each letter, and a tombstone for 0.
+func (w *world) writeOperations(ops string) {
+	var records []connect.Record
+	for _, op := range ops {
+		r := connect.Record{Topic: w.name, Key: data.Text("k")}
+		if op != '0' {
+			r.Value = data.Text(string(op))
+		}
+		records = append(records, r)
+	}
+	filler := runner.Attempt{Port: member, Task: connect.Task{Connector: "filler"}, Key: text{}, Value: text{}}
+	w.must(runner.Deliver(w.Context(), filler, records))
+}
+
+// Goal: a sink that keeps rows warns of a dropped update or deletion, also in its next attempt, until its offsets are set.
+func TestSinkWarnsOfFilteredChanges(t *testing.T) {
+	const warning = "a transform has dropped updates or deletions of topic"
+	for _, c := range []struct {
+		dropped          string
+		appends, isStale bool
+	}{{"u", false, true}, {"d0", false, true}, {"u", true, false}, {"c", false, false}, {"d", false, false}, {"0", false, false}} {
+		t.Run(c.dropped, func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.writeOperations("cud0")
+			attempt := func() runner.Attempt {
+				l := w.attempt((&target{}).plugin())
+				if l.Key, l.Value = (text{}), (envelopes{}); !c.appends {
+					l.Copied = func(context.Context, []*placement.Topic) bool { return true }
+				}
+				return l
+			}
+			l := attempt()
+			l.Transform = func(r *connect.Record) (bool, error) {
+				op := "0"
+				if r.StoredValue != nil {
+					op = string(r.StoredValue)
+				}
+				return !strings.Contains(c.dropped, op), nil
+			}
+			first := w.start(l)
+			w.until("it has committed all", func() bool { return w.committed(l) == 4 })
+			w.must(first.stop())
+			next := attempt()
+			if w.opened(next, 0); warns(l, warning) != c.isStale || warns(next, warning) != c.isStale {
+				t.Fatalf("warnings %q, then %q", l.Progress.Status().Warnings, next.Progress.Status().Warnings)
+			}
+			at := connect.Place{Partition: connect.Partition{Topic: w.name}, Offset: 4}
+			w.must(runner.AlterPositions(w.Context(), attempt(), runner.Positions{Sink: []connect.Place{at}}))
+			if warnings := w.opened(attempt(), 0).Warnings; len(warnings) > 0 {
+				t.Error(warnings)
+			}
+		})
+	}
+}
+
+// binarySource has one record with bytes that are no text.
+type binarySource struct{ topic string }
+
+func (*binarySource) Open(context.Context, connect.Resume) error      { return nil }
+func (*binarySource) Acked(context.Context, []connect.Position) error { return nil }
+func (*binarySource) Close() error                                    { return nil }
+
+func (s *binarySource) Read(ctx context.Context) ([]connect.Record, error) {
+	if topic := s.topic; topic != "" {
+		s.topic = ""
+		return []connect.Record{{Topic: topic, Key: data.Bytes([]byte{0xff}), Value: data.Text("c")}}, nil
+	}
+	idle, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
+	defer cancel()
+	<-idle.Done()
+	return nil, nil
+}
+
+// Goal: the warning of a step is in the status of a source and of a sink. That of the sink outlasts its attempt, and ends after an hour.
+func TestWarningsOfSteps(t *testing.T) {
+	w := newWorld(t, 1)
+	masking := func(l runner.Attempt, kind string) runner.Attempt {
+		l.Chain, _ = transform.NewChain(connect.Config{"transforms": "m", "transforms.m.type": kind}, transform.BuiltIn())
+		l.Transform = l.Chain.Apply
+		return l
+	}
+	plugin := connect.Plugin{Name: "binary", Source: func(connect.Task) connect.Source { return &binarySource{w.name} }}
+	source := masking(w.attempt(plugin), "MaskPattern$Key")
+	source.Transform = func(r *connect.Record) (bool, error) {
+		defer func() { r.Key = data.Value{} }() // the converter takes only text
+		return source.Chain.Apply(r)
+	}
+	running := w.start(source)
+	w.until("the source warns", func() bool {
+		return warns(source, "transform m: a key or value has bytes") && source.Progress.Status().Out == 1
+	})
+	w.must(running.stop())
+
+	const warning = `transform m: field "photo" has bytes that are not UTF-8`
+	sink := masking(w.attempt((&target{}).plugin()), "MaskPattern")
+	sink.Value = envelopes{}
+	running = w.start(sink)
+	w.until("the sink warns", func() bool { return warns(sink, warning) && w.committed(sink) == 1 })
+	w.must(running.stop())
+	for hours, want := range []int{1, 0} {
+		later := time.Duration(hours) * time.Hour
+		if got := w.opened(w.attempt((&target{}).plugin()), later).Warnings; len(got) != want {
+			t.Errorf("after %v: %q", later, got)
+		}
+	}
+}
