@@ -23,6 +23,13 @@ func (envelopes) Decode(_ string, op []byte) (data.Value, error) {
 	return data.Value{Tree: data.Object{{Name: "before", Value: row}, {Name: "after", Value: row}, {Name: "op", Value: string(op)}}}, nil
 }
 
+// discarder takes values of any type.
+type discarder struct{ taker }
+
+func (discarder) Write(context.Context, []connect.Record) error { return nil }
+
+var discarding = connect.Plugin{Name: "target", Sink: func(connect.Task) connect.Sink { return discarder{taker{&target{}}} }}
+
 // writeOperations writes an operation of one key for each letter, and a tombstone for 0.
 func (w *world) writeOperations(ops string) {
 	var records []connect.Record
@@ -48,7 +55,7 @@ func TestSinkWarnsOfFilteredChanges(t *testing.T) {
 			w := newWorld(t, 1)
 			w.writeOperations("cud0")
 			attempt := func() runner.Attempt {
-				l := w.attempt((&target{}).plugin())
+				l := w.attempt(discarding)
 				if l.Key, l.Value = (text{}), (envelopes{}); !c.appends {
 					l.Copied = func(context.Context, []*placement.Topic) bool { return true }
 				}
@@ -117,14 +124,14 @@ func TestWarningsOfSteps(t *testing.T) {
 	w.must(running.stop())
 
 	const warning = `transform m: field "photo" has bytes that are not UTF-8`
-	sink := masking(w.attempt((&target{}).plugin()), "MaskPattern")
+	sink := masking(w.attempt(discarding), "MaskPattern")
 	sink.Value = envelopes{}
 	running = w.start(sink)
 	w.until("the sink warns", func() bool { return warns(sink, warning) && w.committed(sink) == 1 })
 	w.must(running.stop())
 	for hours, want := range []int{1, 0} {
 		later := time.Duration(hours) * time.Hour
-		if got := w.opened(w.attempt((&target{}).plugin()), later).Warnings; len(got) != want {
+		if got := w.opened(w.attempt(discarding), later).Warnings; len(got) != want {
 			t.Errorf("after %v: %q", later, got)
 		}
 	}
