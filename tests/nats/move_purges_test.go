@@ -57,7 +57,7 @@ func purgedQueues(m *move, refreshes bool) {
 			fill(name, 1)
 		}
 	}
-	m.says(0, "mirror verify old subject", "the source has removed messages that are still here (5, from sequence 2 on)")
+	m.says(0, "mirror verify old subject", "the source has removed messages that are still here (sequences 2, 4, 6, 8, 10)")
 	if refreshes {
 		m.says(0, "mirror resume old")
 		for _, name := range names {

@@ -198,7 +198,7 @@ type comparison struct {
 	equal, differing int64
 	offsets          []record.Offset // of the first that differ
 	onlyHere         int64
-	firstOnlyHere    record.Offset
+	runsOnlyHere     [][2]record.Offset // the first and last offset of the first runs
 
 	// Each is optional, and may end the comparison with an error.
 	onlyThere func([]record.Offset) error
@@ -224,10 +224,8 @@ func (c *streamCopy) compare(ctx context.Context, from, end record.Offset, sum *
 				}
 			}
 			if isLocal := len(here) > 0 && here[0].Offset < p.to; isLocal && (len(there) == 0 || here[0].Offset < there[0].offset()) {
-				if sum.onlyHere == 0 {
-					sum.firstOnlyHere = here[0].Offset
-				}
-				sum.onlyHere, here = sum.onlyHere+1, here[1:]
+				sum.countOnlyHere(here[0].Offset)
+				here = here[1:]
 			} else if len(there) == 0 {
 				break
 			} else if !isLocal || there[0].offset() < here[0].Offset {
@@ -256,6 +254,16 @@ func (c *comparison) count(o record.Offset, equal bool) {
 		c.equal++
 	} else if c.differing++; len(c.offsets) < named {
 		c.offsets = append(c.offsets, o)
+	}
+}
+
+func (c *comparison) countOnlyHere(o record.Offset) {
+	const named = 100
+	c.onlyHere++
+	if last := len(c.runsOnlyHere) - 1; last >= 0 && c.runsOnlyHere[last][1]+1 == o {
+		c.runsOnlyHere[last][1] = o
+	} else if len(c.runsOnlyHere) < named {
+		c.runsOnlyHere = append(c.runsOnlyHere, [2]record.Offset{o, o})
 	}
 }
 

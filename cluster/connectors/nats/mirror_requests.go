@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/mirrorstatus"
@@ -243,10 +244,21 @@ func (m *mirrorTask) verify(ctx context.Context, t mirror.Topic) (mirror.Verifie
 func onlyHereWarning(t mirror.Topic, sum *comparison) string {
 	remedy := "a running mirror, or a promotion that reaches the source, removes them here too"
 	if !t.Mirrored() {
-		remedy = "if consumers must not get them, remove them here with `nats stream purge` or `nats stream rmm`"
+		remedy = "if consumers must not get them, remove them here with `nats stream rmm`, and verify again"
 	}
-	return fmt.Sprintf("the source has removed messages that are still here (%d, from sequence %d on); %s", sum.onlyHere,
-		sum.firstOnlyHere+1, remedy)
+	var sequences []string
+	unnamed := sum.onlyHere
+	for _, run := range sum.runsOnlyHere {
+		text := fmt.Sprint(run[0] + 1)
+		if run[1] > run[0] {
+			text += fmt.Sprint(" to ", run[1]+1)
+		}
+		sequences, unnamed = append(sequences, text), unnamed-int64(run[1]-run[0]+1)
+	}
+	if unnamed > 0 {
+		sequences = append(sequences, fmt.Sprint("and ", unnamed, " later ones"))
+	}
+	return fmt.Sprintf("the source has removed messages that are still here (sequences %s); %s", strings.Join(sequences, ", "), remedy)
 }
 
 func beyondWarning(t mirror.Topic, n int64) string {
