@@ -8,7 +8,8 @@ func chartSuites() []step {
 		return goTest{packages: "./cmd/millstream/deploy/chart", run: run, skip: skip}
 	}
 	return []step{
-		suite("chart/values", 70, folders+"cmd/millstream/deploy/...", server(), chart("", names("Scale", "Secure", "BackUp", "HeldUpgrade"))),
+		suite("chart/values", 110, folders+"cmd/millstream/deploy/...", server(),
+			chart("", names("Scale", "Secure", "BackUp", "HeldUpgrade"))),
 		suite("chart/pods", 130, folders+"cluster/internal/membership/...", server("weed"), chart(names("Scale", "Secure", "BackUp"), "")),
 		suite("chart/upgrade", 130, folders, server("commit/"+release3), chart(names("HeldUpgrade"), "")),
 	}
