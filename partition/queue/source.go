@@ -61,6 +61,11 @@ func (q *Queue) Cut(now time.Time, logEnd record.Offset) {
 	if q.cfg.Start == StartOffset {
 		logEnd = max(logEnd, q.cfg.StartOffset)
 	}
+	q.CutAt(now, logEnd)
+}
+
+// CutAt is Cut for a reader that knows where the log has lost its tail. It also goes back before the configured start.
+func (q *Queue) CutAt(now time.Time, logEnd record.Offset) {
 	if q.begin.From > logEnd && len(q.begin.Chosen) > 0 {
 		left, _ := slices.BinarySearch(q.begin.Chosen, logEnd)
 		q.begin = Begin{From: logEnd, Chosen: q.begin.Chosen[:left]}

@@ -362,6 +362,9 @@ func (c *Core) onDiverged(f *feed, end record.Offset) {
 			"again, or remove the setting to keep its messages", f.source.Name, end)
 		f.Stopped = true
 	}
+	if f.Next > end {
+		f.Tally = f.Tally.afterLostEnd()
+	}
 	c.retag(f.position)
 	f.Next, f.Seen, f.pending, f.savedAt = min(f.Next, end), Reached{}, 0, c.positions.demandSave(f.position)
 }

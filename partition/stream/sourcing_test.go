@@ -284,3 +284,51 @@ func TestFilteredSourceWithNewConsumer(t *testing.T) {
 	same(t, "records", len(s.log), 2)
 	s.reports(t, "")
 }
+
+// Goal: a source with a consumer copies what its origin stores at the offsets of a lost end, or reports that retention has removed it.
+// Method: the origin loses two of three records, and gets two others before it restores the consumer. It crashes again right after its
+// first response.
+func TestConsumerGoesBackToLostEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		queue     queue.Config
+		retention config.Retention
+	}{
+		"all":              {},
+		"by sequence":      {queue: queue.Config{Start: queue.StartOffset, StartOffset: 3}},
+		"last per subject": {queue: queue.Config{Start: queue.StartLastPerSubject}},
+		"interest":         {queue.Config{Start: queue.StartOffset, StartOffset: 3}, config.RetainInterest},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := caughtUp(config.Stream{})
+			origin := s.origins["a"]
+			got[Put](t, origin, PutQueue{Name: "other", Config: queue.Config{Filters: []string{"s.k"}}})
+			got[Put](t, origin, PutQueue{Name: "q", Config: c.queue})
+			origin.configure(settingsOf(&config.Stream{Retention: c.retention}))
+			s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+			s.pass(3 * tailWait)
+			s.end(s.life)
+			s.pass(2 * tailWait)
+			before := len(s.log)
+			s.endTerm("a", 2)
+			origin.end(origin.life)
+			origin.produce("new", false)
+			origin.produce("new", false)
+			s.pass(time.Second)
+			origin.restart()
+			s.pass(3 * time.Second)
+			s.amend = func(ReadOrigin, *OriginRead) {
+				s.amend = nil
+				origin.soon(origin.restart)
+			}
+			s.restart()
+			s.pass(3 * tailWait)
+			s.reports(t, "are copied too")
+			if c.retention == config.RetainInterest {
+				s.reports(t, "has removed up to 2 messages")
+				return
+			}
+			same(t, "new copies", len(s.log)-before, 2)
+			same(t, "a removal is reported", strings.Contains(s.problems(), "has removed"), false)
+		})
+	}
+}

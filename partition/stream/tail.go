@@ -48,7 +48,7 @@ type Tally struct {
 	Deleted int64 `json:"deleted,omitempty"` // by purges and deletions; see deletions.go
 	Evicted int64 `json:"evicted,omitempty"` // what the queue has ever missed
 	Queue   int64 `json:"queue,omitempty"`   // when the queue was created, in nanoseconds
-	Filters int64 `json:"filters,omitempty"` // a checksum of its filters
+	Filters int64 `json:"filters,omitempty"` // a checksum of its filters; negative, see afterLostEnd
 
 	// For a compacted log; see missTombstones.
 	SinceMs int64         `json:"since_ms,omitempty"` // the reader has all records that were written before
@@ -60,6 +60,15 @@ type Tally struct {
 
 // tallyAfter is the Tally of a new reader that takes over at an offset, and so has missed nothing before it.
 func tallyAfter(end record.Offset) Tally { return Tally{GapsAt: end} }
+
+// afterLostEnd is the Tally of a reader that has gone back to where the log has lost its end. It asks its queue to go back too, which
+// cannot tell the new records from those that it has passed. The request is the complement of the checksum; the response lacks it.
+func (t Tally) afterLostEnd() Tally {
+	if t.Queue != 0 && t.Filters >= 0 {
+		t.Filters = ^t.Filters
+	}
+	return t
+}
 
 // Reached says that a log had an end in a leader's term. A log that later has less of that term has lost committed records.
 type Reached struct {
@@ -143,6 +152,7 @@ type tail struct {
 
 	owed     record.Offset // nothing before it counts as missed
 	newQueue bool          // the reader has not seen its queue yet, so retention may have removed any record while there was none
+	rewound  bool          // its queue has gone back, which must be saved: the reader asks for that only until it has a response
 
 	// byQueue says that only the queue knows what limits have taken: the stream's start also passes records that other queues have finished.
 	byQueue bool
@@ -209,6 +219,10 @@ func (c *Core) tailQueue(t *tail) error {
 	c.moveToIndex(s)
 	t.slot, t.filter, s.used = s, index.NewFilter(cfg.Filters...), c.now
 	t.Filters, t.byQueue = cfg.Filters, c.retaining() && len(cfg.Filters) > 0
+	if t.Tally.Filters < 0 { // see afterLostEnd; until now, the queue has not kept retention from the new records
+		s.q.CutAt(c.wall, t.Done)
+		t.Tally.Filters, t.rewound, t.newQueue = ^t.Tally.Filters, true, true
+	}
 	c.compareQueue(t)
 	if from := s.q.Floor().Next; from < t.Done && t.Done <= c.index.End() {
 		s.q.Restart(t.Done)
@@ -375,7 +389,7 @@ func (c *Core) answerTail(t *tail) {
 	} else {
 		a.Pending = c.index.Count(nil, a.Next)
 	}
-	if c.deletionsSaved() {
+	if c.deletionsSaved() && !t.rewound {
 		c.reply(t.req, a)
 	} else {
 		c.replySaved(t.req, a)
