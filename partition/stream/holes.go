@@ -23,8 +23,8 @@ type Hole struct {
 	Acknowledged bool
 }
 
-// warnOfHoles takes all holes of a feed's origin, and reports whether it may lack records of a new one.
-func (c *Core) warnOfHoles(f *feed, holes []Hole) (lacks bool) {
+// warnOfHoles takes all holes of a feed's origin, and reports whether it may lack records of a new one. began is Tailed.Began.
+func (c *Core) warnOfHoles(f *feed, holes []Hole, began record.Offset) (lacks bool) {
 	known := f.Loss
 	for _, h := range holes {
 		if h.Loss <= known {
@@ -33,6 +33,9 @@ func (c *Core) warnOfHoles(f *feed, holes []Hole) (lacks bool) {
 		f.Loss = max(f.Loss, h.Loss)
 		c.positions.touch(f.position)
 		if h.To <= c.passedBefore(f, h.Term) || h.Acknowledged && !f.expects() { // the latter is older than the source
+			continue
+		}
+		if f.takesOver && (h.Acknowledged || h.To <= began) && c.settledByReplaced(f, h) { // else it may want more subjects from there
 			continue
 		}
 		if !c.isRecent(f.HoleAt) {
@@ -44,6 +47,17 @@ func (c *Core) warnOfHoles(f *feed, holes []Hole) (lacks bool) {
 		c.out.CopyWarnings = append(c.out.CopyWarnings, f.describeHoles())
 	}
 	return lacks
+}
+
+// settledByReplaced reports whether a source that a feed replaces has looked at a hole, has passed it, and would not report it now.
+func (c *Core) settledByReplaced(f *feed, h Hole) bool {
+	for _, p := range c.positions.byID {
+		reports := c.isRecent(p.HoleAt) && h.From < p.HoleTo && p.HoleFrom < h.To
+		if f.replaces(p) && h.Loss <= p.Loss && h.To <= p.Next && !reports {
+			return true
+		}
+	}
+	return false
 }
 
 // passedBefore returns an offset before which a feed has needed no record from a term of its origin on.

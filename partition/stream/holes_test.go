@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -67,5 +68,33 @@ func TestHoleBeforeFirstResponse(t *testing.T) {
 		s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", StartSequence: c.start}}}))
 		s.pass(3 * time.Second)
 		s.reports(t, c.report)
+	}
+}
+
+// Goal: a source that gets a consumer reports no hole that it had copied, and hides none. Method: it has three of five records when the
+// origin loses one, and has seen the recorded loss or not when it gets a consumer at its position.
+func TestHoleBeforeConsumer(t *testing.T) {
+	for _, c := range []struct {
+		lost               record.Offset
+		acknowledged, seen bool
+		report             string
+	}{{1, true, true, ""}, {1, false, true, ""}, {3, true, true, "sequence 4 to 4"}, {3, true, false, "sequence 4 to 4"}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			s, origin := downWith(sourceOfA, config.Stream{})
+			origin.produce("k", false)
+			origin.produce("k", false)
+			s.pass(time.Second)
+			recordLoss := s.giveUp(c.lost, c.acknowledged)
+			if c.seen {
+				recordLoss()
+			}
+			s.restart()
+			s.pass(3 * time.Second)
+			origin.ask(PutQueue{Name: "q", Config: queue.Config{Start: queue.StartOffset, StartOffset: 5}})
+			s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+			recordLoss()
+			s.pass(3 * time.Second)
+			s.reports(t, c.report)
+		})
 	}
 }

@@ -196,11 +196,15 @@ func (c *Core) buildFeeds() {
 	c.retire()
 }
 
-// endOfReplaced returns where the removed sources have ended that read a feed's origin through another queue, and whether one of them
-// expected the records from there on.
+// replaces reports whether a position is that of a removed source that read a feed's origin through another queue.
+func (f *feed) replaces(p *position) bool {
+	return !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue
+}
+
+// endOfReplaced returns where the sources have ended that a feed replaces, and whether one of them expected the records from there on.
 func (c *Core) endOfReplaced(f *feed) (end record.Offset, expected bool) {
 	for _, p := range c.positions.byID {
-		if !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue {
+		if f.replaces(p) {
 			end, expected = max(end, p.Next), expected || p.Heard || p.Inherited
 		}
 	}
@@ -441,7 +445,7 @@ func (c *Core) holdsNamed(f *feed, a *Tailed) bool {
 // onTailed takes a response of the feed's origin. r is nil unless it is that of a round.
 func (c *Core) onTailed(f *feed, r *copyRound, a Tailed, holes []Hole) {
 	warned := c.warn(f, &a)
-	warned = c.warnOfHoles(f, holes) || warned
+	warned = c.warnOfHoles(f, holes, a.Began) || warned
 	if a.Seen.Term != f.Seen.Term && f.Seen.Term != 0 {
 		f.Earlier = Reached{f.Seen.Term, c.done(f)}
 	}
