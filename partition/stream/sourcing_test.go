@@ -247,6 +247,7 @@ func TestSourceWithNewConsumer(t *testing.T) {
 		s.pass(3 * time.Second)
 		same(t, "records", len(s.log), 7-int(start))
 		s.reports(t, report)
+		same(t, "a removal is reported", strings.Contains(s.problems(), "has removed"), false)
 		s.configure(settingsOf(&sourceOfA))
 		s.pass(3 * time.Second)
 		s.reports(t, "from sequence 4 to 4 may be copied twice")

@@ -175,6 +175,9 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	if err != nil {
 		return err
 	}
+	if t.slot != nil && q.Tally == tallyAfter(q.Tally.GapsAt) && q.Tally.GapsAt > 0 {
+		t.owed = max(t.owed, t.slot.q.Floor().Next) // compareWithReplaced reports what lies between, from Tailed.Began
+	}
 	c.beginDeletions()
 	c.skipMissed(t)
 	c.missTombstones(t)
