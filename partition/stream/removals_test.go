@@ -185,6 +185,32 @@ func TestReplacedIsNoLoss(t *testing.T) {
 	}
 }
 
+// Goal: a rollup replaces, and so does a bucket's limit per subject, but a higher limit drops events. Method: 70 messages of a subject
+// while the copy is down.
+func TestOnlyDisplacedEventsAreLosses(t *testing.T) {
+	rollup := []record.Header{{Key: nats.HeaderRollup, Value: []byte("sub")}}
+	for _, c := range []struct {
+		rules   config.Stream
+		headers []record.Header
+		report  string
+	}{
+		{config.Stream{AllowRollup: true}, rollup, ""},
+		{config.Stream{AllowRollup: true, MaxRecords: 5}, nil, "has removed up to"},
+		{config.Stream{MaxPerSubject: 64}, nil, ""},
+		{config.Stream{MaxPerSubject: 65}, nil, "has removed up to"},
+		{config.Stream{MaxPerSubject: 80}, nil, ""},
+	} {
+		s, origin := downWith(mirrorOfA, c.rules)
+		for range 70 {
+			origin.produceRecord(record.Record{Key: []byte("k"), Value: []byte("v"), Headers: c.headers}, false)
+		}
+		s.pass(3 * time.Second)
+		s.restart()
+		s.pass(3 * time.Second)
+		s.reports(t, c.report)
+	}
+}
+
 // Goal: a bucket counts what it has removed before its first reader came. Method: a purge, and a Tail from the start.
 func TestPurgeBeforeFirstTailCounts(t *testing.T) {
 	w := newWorld(1, &config.Stream{MaxPerSubject: 1})

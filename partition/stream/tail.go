@@ -277,7 +277,7 @@ func (c *Core) skipMissed(t *tail) {
 // missedBefore returns the start of the stream, but leaves out records of which it is known that newer ones have replaced them, or that
 // the list of deletions has them. That is unknown for those that went before this index, whatever the limits are now.
 func (c *Core) missedBefore() record.Offset {
-	if c.settings.Limits.MaxPerSubject == 0 {
+	if replaces := c.settings.Limits.MaxPerSubject > 0 || c.settings.Limits.AllowRollup; !replaces {
 		return c.index.First()
 	}
 	return min(max(c.index.EvictedEnd(), c.index.LoadedFirst(), c.unlistedBefore), c.index.First())

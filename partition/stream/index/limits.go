@@ -83,6 +83,7 @@ func (x *Index) tighten() {
 	if most := x.limits.MaxPerSubject; most > 0 && x.subjects.anyAbove(most) {
 		x.sweep(nil, x.end, func(b *block, facts *facts, f *fact) bool {
 			if s := x.subjectIn(facts, f.slot); s != nil && s.count > most {
+				x.noteDisplaced(b.base+record.Offset(f.at), most)
 				x.removeFact(b, facts, f)
 			}
 			return true
@@ -115,11 +116,23 @@ func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
 		if !ok {
 			return
 		}
+		x.noteDisplaced(h.offset, most)
 		x.remove(x.blockOf(h.offset), h, s.name, s)
 		// If it came back with a raised limit, it would push others out.
 		x.saved.unsaved = x.saved.unsaved || x.limits.MaxRecords > 0 || x.limits.MaxBytes > 0
 	}
 	x.enforceTotals()
+}
+
+// maxHistory is the most revisions that a bucket keeps of a key.
+const maxHistory = 64
+
+// noteDisplaced takes a record that leaves because its subject keeps only so many. A subject that keeps more than a bucket can holds
+// events, which do not replace each other.
+func (x *Index) noteDisplaced(o record.Offset, kept int64) {
+	if kept > maxHistory {
+		x.noteExpired(o)
+	}
 }
 
 func (x *Index) enforceTotals() {
