@@ -42,7 +42,11 @@ func (a requester) promoteWithoutPlugin(ctx context.Context, m knownMirror, p mi
 	// The warnings come before the first change, because a repeated request says nothing of topics that an earlier one has promoted.
 	all = slices.DeleteFunc(all, func(t mirror.Topic) bool { return !chosen(t) || p.EndReverse && t.Mirrored() })
 	done.Warnings = append(done.Warnings, uncheckedWarnings(stored, all, p.EndReverse)...)
-	done.Warnings = append(done.Warnings, a.unwatchedWarnings(ctx, m)...)
+	for _, text := range a.unwatchedWarnings(ctx, m) {
+		if !slices.Contains(done.Warnings, text) { // both name what a stream may lack
+			done.Warnings = append(done.Warnings, text)
+		}
+	}
 	for _, t := range all {
 		promoted, err := a.forceTopic(ctx, target.Logs, t, stored, p.EndReverse)
 		if err != nil {

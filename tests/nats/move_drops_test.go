@@ -112,7 +112,13 @@ func TestMoveCountsOnlyUncopiedDrops(t *testing.T) {
 		t.Error(out)
 	}
 	m.pause()
-	m.says(0, "mirror status old", "may lack 1 message")
+	want := dropped("six", "1 message", "max_msgs")
+	m.says(0, "mirror status old", "may lack 1 message", want)
+	for _, command := range []string{"mirror rm old", "mirror promote old --force"} {
+		if out := m.says(0, command, want); strings.Count(out, want) != 1 {
+			m.Errorf("%s repeats the warning: %s", command, out)
+		}
+	}
 }
 
 // Goal: the promotion reports drops that no refresh has found. Method: a mirror that refreshes only at its start, and a purge of messages

@@ -302,10 +302,12 @@ func (m *mirrorTask) Unwatched(_ context.Context, stored connect.Resume) ([]stri
 	return s.unwatched(), nil
 }
 
+// unwatched repeats the warnings of dropped messages, which otherwise only a running task gives.
 func (s *site) unwatched() []string {
-	if !slices.ContainsFunc(s.topics(), mirror.Topic.Mirrored) {
+	mirrored := slices.DeleteFunc(slices.Clone(s.topics()), func(t mirror.Topic) bool { return !t.Mirrored() })
+	if len(mirrored) == 0 {
 		return nil
 	}
-	return []string{"while the mirror does not run, its copies keep the messages that are purged, deleted or acknowledged at the source, " +
-		"and so does a promotion that does not reach the source"}
+	return append(mirrorstatus.DropWarnings(s.stored, mirrored), "while the mirror does not run, its copies keep the messages that are "+
+		"purged, deleted or acknowledged at the source, and so does a promotion that does not reach the source")
 }

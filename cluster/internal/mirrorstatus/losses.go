@@ -52,6 +52,24 @@ func LossWarnings(stored map[string]connect.Position, topics []mirror.Topic) (wa
 	return warnings
 }
 
+// DropWarnings has a DropWarning for each topic that needs one. Beyond maxOfKind topics, it only counts.
+func DropWarnings(stored map[string]connect.Position, topics []mirror.Topic) (warnings []string) {
+	var more int64
+	for _, t := range topics {
+		switch drops := LossesOf(stored, t).Drops; {
+		case drops.AtMost == 0:
+		case len(warnings) < maxOfKind:
+			warnings = append(warnings, DropWarning(t.Name, drops))
+		default:
+			more++
+		}
+	}
+	if more > 0 {
+		warnings = append(warnings, count(more, "more stream")+" may lack messages; `millstream mirror status` with --all lists them")
+	}
+	return warnings
+}
+
 // DropWarning says what the copy of a stream may lack.
 func DropWarning(stream string, d mirror.Drops) string {
 	return fmt.Sprintf("stream %s may lack up to %s that left the source before they were copied, perhaps unacknowledged and by %s; "+
