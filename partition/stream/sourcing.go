@@ -196,36 +196,6 @@ func (c *Core) buildFeeds() {
 	c.retire()
 }
 
-// replaces reports whether a position is that of a removed source that read a feed's origin through another queue.
-func (f *feed) replaces(p *position) bool {
-	return !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue
-}
-
-// endOfReplaced returns where the sources have ended that a feed replaces, and whether one of them expected the records from there on.
-func (c *Core) endOfReplaced(f *feed) (end record.Offset, expected bool) {
-	for _, p := range c.positions.byID {
-		if f.replaces(p) {
-			end, expected = max(end, p.Next), expected || p.Heard || p.Inherited
-		}
-	}
-	return end, expected
-}
-
-// compareWithReplaced reports if an added source does not begin at endOfReplaced.
-func (c *Core) compareWithReplaced(f *feed, a Tailed) {
-	a.Unread()
-	first := a.Next
-	copied, _ := c.endOfReplaced(f)
-	if f.Replace = false; first < copied {
-		c.notify(f.position, "stream %s is read through another consumer than before, or through none: messages from sequence %d to %d may "+
-			"be copied twice", f.source.Name, sequence(first), copied)
-	} else if copied > 0 && a.Began > copied {
-		c.notify(f.position, "stream %s is read through another consumer than before, or through none: any messages from sequence %d to %d "+
-			"are not copied", f.source.Name, sequence(copied), a.Began)
-	}
-	c.positions.touch(f.position)
-}
-
 // done returns the offset of the origin before which a feed has finished.
 func (c *Core) done(f *feed) record.Offset {
 	if f.Mirror {
@@ -243,6 +213,9 @@ func (c *Core) ask(f *feed, limit int) {
 	if f.takesOver = false; f.Replace && done == 0 && f.Tally == (Tally{}) {
 		end, expected := c.endOfReplaced(f)
 		t.Tally, f.takesOver = tallyAfter(end), expected
+		if t.Seen == (Reached{}) {
+			t.Seen = c.seenByReplaced(f)
+		}
 	}
 	if source.StartSequence > 0 {
 		t.From = max(done, record.Offset(source.StartSequence-1))
@@ -368,6 +341,9 @@ func (c *Core) onDiverged(f *feed, end record.Offset) {
 	}
 	if f.Next > end {
 		f.Tally = f.Tally.afterLostEnd()
+	}
+	if f.Replace {
+		c.cutReplaced(f, end)
 	}
 	c.retag(f.position)
 	f.Next, f.Seen, f.pending, f.savedAt = min(f.Next, end), Reached{}, 0, c.positions.demandSave(f.position)
