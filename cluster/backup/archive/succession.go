@@ -32,25 +32,32 @@ func succeedsAll(ctx context.Context, store objectstore.Store, all []backup.Summ
 }
 
 // Successor returns the newest backup in a location that another cluster has made after it was restored or recovered from the data of
-// m's cluster; nil if there is none, or if m's cluster has written there since. It skips what this build or its keys cannot read.
-func (m *Manifest) Successor(ctx context.Context, store objectstore.Store) (*Manifest, error) {
+// m's cluster; nil if there is none, or if m's cluster has written there since. named says that the user has chosen m by its id.
+// unread has the later backups that this build or its keys cannot read, and that may be successors.
+func (m *Manifest) Successor(ctx context.Context, store objectstore.Store, named bool) (_ *Manifest, unread []string, _ error) {
 	ids, err := knownIDs(ctx, store)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, id := range slices.Backward(ids) {
 		switch _, other, err := describe(ctx, store, id); {
-		case err != nil && !errors.Is(err, objectstore.ErrNotFound):
-			return nil, err
+		case errors.Is(err, objectstore.ErrNotFound):
+		case err != nil:
+			return nil, nil, err
 		case other == nil:
+			if id > m.ID { // ids begin with their time
+				unread = append(unread, id)
+			}
 		case other.Table.ClusterID == m.Table.ClusterID:
-			return nil, nil // what is older is from a rehearsal
-		// If the original has gone on, m may be younger than that restore. Then a relative counts unless it is a predecessor.
-		case other.succeeds(m) || m.sharesTopic(other) && !m.succeeds(other):
-			return other, nil
+			return nil, unread, nil // what is older is from a rehearsal
+		case other.succeeds(m):
+			return other, unread, nil
+		// If the original has gone on, its newest backup is younger than that restore. Then a relative counts unless it is a predecessor.
+		case !named && m.sharesTopic(other) && !m.succeeds(other):
+			return other, unread, nil
 		}
 	}
-	return nil, nil
+	return nil, unread, nil
 }
 
 // succeeds relies on two facts: a restore or a recovery begins the cluster's id with its time, and only those two keep topic ids.

@@ -103,17 +103,22 @@ func (s *shell) checkFirstRestore(ctx context.Context, c *urfave.Context, id, ow
 		return backupFailed(c, unread, err)
 	}
 	defer func() { _ = own.Close() }()
-	later, err := wanted.Successor(ctx, own)
+	later, doubtful, err := wanted.Successor(ctx, own, id != "")
 	if err != nil {
 		return backupFailed(c, unread, err)
-	} else if later == nil {
+	}
+	if len(doubtful) > 0 {
+		s.notef("warning: %s has backup %s, which is later than %s and cannot be read; `millstream backup ls` says why", own.URL(""),
+			doubtful[0], wanted.ID)
+	}
+	if later == nil {
 		return nil
 	}
 	return fail(exitConflict, notRestored).
-		because("this data was restored before: %s has backup %s, as of %s, of a related cluster whose changes backup %s lacks",
-			own.URL(""), later.ID, later.Time.Format(time.RFC3339), wanted.ID).
-		hint("to continue that cluster, restore %s with --id %s (in Helm: restore.url and restore.id); to go back on purpose, give the nodes "+
-			"another %s", own.URL(""), later.ID, backupURLKey)
+		because("this data was restored before: %s has backup %s, as of %s, of a related cluster whose changes backup %s, as of %s, lacks",
+			own.URL(""), later.ID, later.Time.Format(time.RFC3339), wanted.ID, wanted.Time.Format(time.RFC3339)).
+		hint("if that cluster was a rehearsal, or to go back on purpose, give the nodes another %s; to continue it, restore %s with --id %s "+
+			"(in Helm: restore.url and restore.id)", backupURLKey, own.URL(""), later.ID)
 }
 
 // repeatReport prints the report of a receipt, and fails unless there is one for the request with this id.

@@ -188,10 +188,16 @@ func TestRestoreIfNewAfterLostVolume(t *testing.T) {
 		restore(location, old, t.TempDir(), own).must(t, exitConflict).says(t, "restored before", "--id "+newer, "another backup.url")
 		restore(own, newer, t.TempDir(), own).must(t, exitOK)
 		restore(location, old, t.TempDir(), t.TempDir()).must(t, exitOK)
-		if backUp(original); shared { // then the restored cluster was a rehearsal
+		last := backUp(original)
+		restore(location, last, t.TempDir(), own).must(t, exitOK) // a restore after a rehearsal
+		if shared {                                               // then the restored cluster was a rehearsal
 			restore(location, old, t.TempDir(), own).must(t, exitOK)
 		} else {
 			restore(location, "", t.TempDir(), own).must(t, exitConflict).says(t, "--id "+newer)
+			if err := os.WriteFile(filepath.Join(own, "backups", newer+".manifest"), []byte("damaged"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			restore(location, old, t.TempDir(), own).must(t, exitOK).says(t, "backup "+newer+", which is later")
 		}
 	}
 }
