@@ -32,6 +32,7 @@ type link struct {
 	when   test // nil: always
 	negate bool
 	warn   func(string)
+	role   maskRole
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -66,14 +67,16 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		return true, nil
 	}
 	before, columns := *r, newTracer(r)
-	for _, l := range c.links {
+	var keys keyWatch
+	for i := range c.links {
+		l := &c.links[i]
 		if l.when != nil && l.when(r) == l.negate {
 			continue
 		}
-		was := r.Value
+		key, value, was := r.Key, r.Value, r.Value
 		r.Warn = l.warn
 		if l.masked != nil && len(columns.traces) > 0 {
-			keep, err = columns.mask(&l, r, &was)
+			keep, err = columns.mask(l, r, &was)
 		} else {
 			keep, err = l.step(r)
 		}
@@ -85,8 +88,10 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		if !keep {
 			return false, nil
 		}
-		columns.follow(was, r.Value, &l)
+		columns.follow(was, r.Value, l)
+		keys.follow(l, &before, key, value, r)
 	}
+	keys.end(r)
 	columns.rewrite(r)
 	return true, nil
 }
@@ -173,6 +178,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 		if side := maskedSide(kind.Name); side != nil && !masksEverything(c) {
 			l.masked = side
 		}
+		l.role = maskRoleOf(kind.Name, c)
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 	}
 	return l, append(problems, more...)
