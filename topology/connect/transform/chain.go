@@ -20,7 +20,8 @@ const maxWarnings = 100
 // Chain is the ordered list of a connector's single message transforms (SMTs). It is used by one goroutine at a time. A nil Chain
 // is empty.
 type Chain struct {
-	links []link
+	links   []link
+	dropper *link // of the last record that was dropped
 
 	mu       sync.Mutex
 	warnings map[string]bool // that TakeWarnings has not returned yet
@@ -33,6 +34,9 @@ type link struct {
 	negate bool
 	warn   func(string)
 	role   maskRole
+
+	dropsByName bool      // see DroppedByName
+	mentions    []mention // of Expr
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -85,7 +89,11 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			*r = before
 			return false, fmt.Errorf("transform %s: %w", l.alias, err)
 		}
+		if l.isExpr {
+			columns.warnOfNaN(was, l)
+		}
 		if !keep {
+			c.dropper = l
 			return false, nil
 		}
 		columns.follow(was, r.Value, l)
@@ -95,6 +103,10 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	columns.rewrite(r)
 	return true, nil
 }
+
+// DroppedByName reports whether the last record that Apply has dropped was of a kind that Unwrap or EventRouter is set to drop, such as a
+// deletion. Otherwise a filter has dropped it.
+func (c *Chain) DroppedByName() bool { return c != nil && c.dropper != nil && c.dropper.dropsByName }
 
 func (c *Chain) warn(warning string) {
 	c.mu.Lock()
@@ -180,6 +192,10 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 		}
 		l.role = maskRoleOf(kind.Name, c)
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
+		l.dropsByName = kind.Name == unwrap.Name || kind.Name == eventRouter.Name
+		if l.isExpr {
+			l.mentions = mentionsOf(c)
+		}
 	}
 	return l, append(problems, more...)
 }

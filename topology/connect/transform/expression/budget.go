@@ -112,20 +112,50 @@ type metering struct {
 	names map[string]bool
 	steps func(pattern string) int // the steps that a pattern may take for each byte; nil means its length
 	opens *opening                 // may be nil
+	seen  map[ast.Node]bool
 	err   error
 }
 
 // Visit is called for each node after its children.
 func (m *metering) Visit(node *ast.Node) {
+	if isInserted(*node) {
+		return
+	}
+	isNew := !m.seen[*node] // a < b < c has the same b twice, whose parts must be rewritten once
+	m.seen[*node] = true
 	if m.opens != nil {
-		if m.opens.inserted[*node] { // a < b < c has b twice
-			return
+		source := m.opens.sources[*node]
+		if isNew {
+			source = m.opens.sourceOf(*node)
+			m.opens.sources[*node] = source
+			m.opens.visit(*node)
 		}
-		source := m.opens.sourceOf(*node)
-		m.opens.visit(*node)
 		defer func() { m.opens.sources[*node] = source }() // the node may be replaced by then
 	}
+	if isNew {
+		m.rewriteParts(*node)
+	}
 	switch n := (*node).(type) {
+	case *ast.ArrayNode, *ast.MapNode:
+		pay(node)
+	case *ast.BuiltinNode:
+		if prepaid[n.Name] != nil {
+			ast.Patch(node, &ast.CallNode{Callee: &ast.IdentifierNode{Value: "$" + n.Name}, Arguments: n.Arguments})
+		}
+	}
+}
+
+// isInserted recognizes a call that rewriting has added, and its name, which has no place in the source.
+func isInserted(node ast.Node) bool {
+	if call, ok := node.(*ast.CallNode); ok {
+		node = call.Callee
+	}
+	name, ok := node.(*ast.IdentifierNode)
+	return ok && strings.HasPrefix(name.Value, "$") && name.Location().To == 0
+}
+
+func (m *metering) rewriteParts(node ast.Node) {
+	switch n := node.(type) {
 	case *ast.IdentifierNode:
 		m.names[n.Value] = true
 		if strings.HasPrefix(n.Value, "$") {
@@ -135,8 +165,6 @@ func (m *metering) Visit(node *ast.Node) {
 		m.binary(n)
 	case *ast.PredicateNode:
 		pay(&n.Node)
-	case *ast.ArrayNode, *ast.MapNode:
-		pay(node)
 	case *ast.SliceNode:
 		payText(&n.Node, 1)
 	case *ast.MemberNode:
@@ -150,9 +178,6 @@ func (m *metering) Visit(node *ast.Node) {
 			payText(&n.Arguments[0], 1)
 		} else {
 			payAll(n.Arguments)
-		}
-		if prepaid[n.Name] != nil {
-			ast.Patch(node, &ast.CallNode{Callee: &ast.IdentifierNode{Value: "$" + n.Name}, Arguments: n.Arguments})
 		}
 	}
 }

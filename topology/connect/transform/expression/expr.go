@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -42,8 +45,10 @@ type computed struct {
 	field  *transform.Field
 	cast   data.Type // 0 keeps the type of the result
 	from   []string  // the field that it only copies, or nil
-	choice *choice
+	isTime bool      // it ends as in the remedy for a time that is cut, so nil has a type too
 }
+
+var truncation = regexp.MustCompile(`\?\.Truncate\(duration\(['"]1ms['"]\)\)\s*$`)
 
 func newStep(c connect.Config) (connect.Step, []connect.Problem) {
 	s := &step{machine: &machine{}}
@@ -71,7 +76,7 @@ func newStep(c connect.Config) (connect.Step, []connect.Problem) {
 	for _, name := range names {
 		to, _ := transform.ScalarType(c["cast."+name])
 		source := c["set."+name]
-		field := computed{compile("set." + name), transform.NewField(name), to, transform.CopiedField(source), newChoice(source)}
+		field := computed{compile("set." + name), transform.NewField(name), to, transform.CopiedField(source), truncation.MatchString(source)}
 		s.fields = append(s.fields, field)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Below("cast."))) {
@@ -101,8 +106,8 @@ func (s *step) apply(r *connect.Record) (keep bool, err error) {
 			return false, err
 		}
 	}
-	for i, original := 0, *r; i < len(s.fields) && r.Value.Tree != nil; i++ {
-		if r.Value, err = s.set(r.Value, &original, s.fields[i]); err != nil {
+	for i, original := 0, r.Value; i < len(s.fields) && r.Value.Tree != nil; i++ {
+		if r.Value, err = s.set(r.Value, original, s.fields[i]); err != nil {
 			return false, err
 		}
 	}
@@ -121,17 +126,15 @@ func (s *step) route(r *connect.Record) error {
 	return transform.Route(r, name)
 }
 
-func (s *step) set(v data.Value, original *connect.Record, c computed) (data.Value, error) {
+func (s *step) set(v, original data.Value, c computed) (data.Value, error) {
 	result, err := s.machine.run(c.program)
 	if err != nil {
 		return v, err
 	}
 	var to data.Value
 	var isExact bool
-	if c.cast == 0 && v.Schema != nil {
-		to, isExact = c.choice.exact(result, original)
-	} else if c.cast == 0 {
-		to.Tree, isExact = c.exactCopy(original.Value)
+	if c.cast == 0 && v.Schema == nil {
+		to.Tree, isExact = c.exactCopy(original)
 	}
 	if !isExact {
 		to, err = c.valueOf(s.narrow(result, c, v.Schema != nil), v)
@@ -148,24 +151,56 @@ func (s *step) set(v data.Value, original *connect.Record, c computed) (data.Val
 // narrow opens a result for valueOf, and warns of what the field's type will lose.
 func (s *step) narrow(result any, c computed, hasSchema bool) any {
 	var lost losses
+	name, fits := strings.TrimPrefix(c.key, "set."), fits(result, c.cast)
 	if s.machine.hasInexact {
 		u := prints
 		if hasSchema && c.cast == 0 {
 			u = computes
+		} else if !fits || c.cast == data.TypeBoolean { // of a decimal, these casts would see only the lower bits
+			u = accepts
 		}
 		result = lost.open(result, u)
 	}
+	const keep = "To keep a field exact, move it with ReplaceField instead"
 	switch t, _ := result.(time.Time); {
 	case lost.infinity:
-		s.machine.warn(c.key + " has written an infinite date or timestamp as an ordinary one: " + infinityRemedy)
+		s.machine.warn(c.key + " has written an infinite date or timestamp as an ordinary one: " + infinityRemedy + ". " + keep)
+	case !fits:
+		s.machine.warn(fmt.Sprintf("%s has written a wrong number, since its result does not fit %s: set cast.%s to a wider type, or to "+
+			"string", c.key, c.cast, name))
 	case lost.digits:
 		s.machine.warn(fmt.Sprintf("%s has written a decimal as a float, which has fewer digits: set cast.%s to string, or to float64 to "+
-			"accept that", c.key, strings.TrimPrefix(c.key, "set.")))
+			"accept that. %s", c.key, name, keep))
 	case t.Nanosecond()%1e6 != 0 && (hasSchema || c.cast != 0):
-		s.machine.warn(c.key + " has cut a time to milliseconds: write it as text with (…).Format('2006-01-02T15:04:05.999999999Z'), " +
-			"or accept that with (…).Truncate(duration('1ms'))")
+		s.machine.warn(fmt.Sprintf("%s has cut a time to milliseconds: accept that with (…)?.Truncate(duration('1ms')), or write "+
+			"(…)?.Format('2006-01-02T15:04:05.999999999Z') and set cast.%s to string. %s", c.key, name, keep))
 	}
 	return result
+}
+
+// fits reports whether a result is in the range of the type that it is cast to, if any.
+func fits(result any, to data.Type) bool {
+	isInteger, bits := to >= data.TypeInt8 && to <= data.TypeInt64, 8<<(to-data.TypeInt8)
+	if t, isTime := result.(time.Time); isTime {
+		result = t.UnixMilli()
+	}
+	if n, ok := integerOf(result); ok {
+		return !isInteger || n>>(bits-1) == 0 || n>>(bits-1) == -1
+	}
+	if x, ok := result.(inexact); ok && isInteger && x.digits != "" {
+		whole, _, _ := strings.Cut(x.digits, ".")
+		_, err := strconv.ParseInt(whole, 10, bits)
+		return err == nil
+	}
+	f, isNumber := nearest(result)
+	switch {
+	case !isNumber:
+		return true
+	case isInteger:
+		limit := math.Ldexp(1, bits-1)
+		return math.Trunc(f) >= -limit && f < limit
+	}
+	return to != data.TypeFloat32 || math.IsInf(f, 0) || !math.IsInf(float64(float32(f)), 0)
 }
 
 // exactCopy returns a copied field of a value without a schema, with the order of its members and the form of its numbers.
@@ -224,6 +259,8 @@ func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
 	case nil:
 		if old, ok := c.field.Get(in); ok && old.Schema != nil && old.Schema.Optional {
 			v.Schema = old.Schema
+		} else if c.isTime && in.Schema != nil {
+			v.Schema = timestampSchema
 		}
 	}
 	if v.Schema == nil && in.Schema != nil {

@@ -3,18 +3,20 @@ package expression
 // Expressions compute with floats and times, which cannot stand for every value. So such a value enters an expression as an inexact, which
 // ??, ?:, let, lists and maps pass on untouched. Each operand that computes is rewritten to open it, and that is a warning:
 //
-//	value.n ?? 0       value.n ?? 0              the result has all digits
+//	value.n ?? 0       value.n ?? 0              a warning only if the field's type loses digits
 //	value.n * 2        $open(value.n) * 2        a warning that names value.n
 //	float(value.n)     float($open(value.n))     no warning: the user has asked for a float
 //
-// Integers are exact, and need no inexact. A large one is a warning only where the library converts it to a float.
+// Integers are exact, and need no inexact. A large one is a warning only where the library converts it to a float, or
+// overflows. Rounding keeps the order of numbers, so a comparison is a warning only if it finds two floats equal.
 
 import (
 	"encoding/json"
 	"fmt"
-	"math/big"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/expr-lang/expr/ast"
@@ -22,7 +24,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-const openName = "$open"
+const (
+	openName = "$open"
+
+	keptDigits = 15  // a float64 keeps any number with so many significant digits,
+	keptLength = 300 // unless it is so long that its exponent may be out of range
+	mostDigits = 17  // of the shortest form of a float64
+)
 
 // inexact is a decimal that no float has the digits of, or an infinite date or timestamp.
 type inexact struct {
@@ -34,29 +42,15 @@ type inexact struct {
 func floatOf(d data.Decimal) any {
 	digits := d.String()
 	f, _ := strconv.ParseFloat(digits, 64) // overflow gives infinity
-	if len(digits) <= floatDigits {
+	significant := strings.Trim(digits, "-0.")
+	count := len(significant) - strings.Count(significant, ".")
+	if count <= keptDigits && len(digits) < keptLength {
 		return f
 	}
-	if back, ok := decimalOf(f, d.Scale); ok && back.String() == digits {
+	if count <= mostDigits && strings.Trim(strconv.FormatFloat(f, 'f', -1, 64), "-0.") == significant {
 		return f
 	}
 	return inexact{f, digits}
-}
-
-// decimalOf converts a number, unless that would lose digits.
-func decimalOf(number any, scale int) (d data.Decimal, ok bool) {
-	switch n := number.(type) {
-	case int:
-		d, ok = data.Decimal{Unscaled: big.NewInt(int64(n))}, true
-	case float64:
-		d, ok = data.ParseDecimal(strconv.FormatFloat(n, 'f', -1, 64))
-	case inexact:
-		d, ok = data.ParseDecimal(n.digits)
-	}
-	if !ok {
-		return d, false
-	}
-	return d.Rescaled(scale)
 }
 
 // isInfinite recognizes Debezium's numbers for infinite dates and timestamps, in any unit down to microseconds.
@@ -69,11 +63,16 @@ func isInfinite(t time.Time) bool {
 type use uint8
 
 const (
-	computes use = iota
-	divides      // it also converts integers to floats
-	compares     // which is right for an infinite time
-	accepts      // it asks for a float
-	prints       // it can take all digits
+	computes  use = iota
+	divides       // it also converts integers to floats
+	compares      // which is right for an infinite time
+	searches      // like compares, on the right of in
+	truncates     // to an integer
+	sums          // the elements of a list
+	adds          // the results of the predicate of sum
+	restarts      // the list that such a predicate gets; it is not opened
+	accepts       // it asks for a float
+	prints        // it can take all digits
 )
 
 // losses says what opening a value has changed.
@@ -84,11 +83,11 @@ func (l *losses) open(x any, u use) any {
 	switch x := x.(type) {
 	case inexact:
 		if x.digits == "" {
-			l.infinity = l.infinity || u != compares
+			l.infinity = l.infinity || u != compares && u != searches
 		} else if u == prints {
 			return json.Number(x.digits)
 		} else {
-			l.digits = l.digits || u != accepts
+			l.digits = l.digits || u != accepts && u != compares && u != searches
 		}
 		return x.near
 	case []any:
@@ -111,47 +110,178 @@ func (l *losses) open(x any, u use) any {
 type operand struct {
 	key, source string // the setting, and the text of the operand
 	use         use
-	left        *operand // of the same operator, if this is the right one
-	last        numbers  // of its latest value
+	last        any        // its latest value before it was opened, or its literal
+	completes   *operation // if it is the last of the two operands that is opened
+	sum         *total     // for adds and restarts
 
 	// machine.loaded at its last warnings, so that a loop gives each once.
-	lostDigits, lostInfinity int
+	lostDigits, lostInfinity, overflowed int
 }
 
-// numbers says what a value has, or the elements of a list.
+// operation is a binary operator with its operands.
+type operation struct {
+	operator    string
+	left, right *operand
+}
+
+// total follows a sum for as long as it is an integer.
+type total struct {
+	n       int64
+	isFloat bool
+}
+
+// add reports whether the sum overflows.
+func (t *total) add(x any) bool {
+	n, ok := integerOf(x)
+	t.isFloat = t.isFloat || !ok
+	was := t.n
+	t.n += n
+	return !t.isFloat && overflows("+", was, n)
+}
+
+func overflows(operator string, a, b int64) bool {
+	switch operator {
+	case "+":
+		return (a+b > a) != (b > 0)
+	case "-":
+		return (a-b < a) != (b > 0)
+	case "*":
+		return a != 0 && (a*b/a != b || a == -1 && b == math.MinInt64)
+	}
+	return false
+}
+
+func integerOf(x any) (int64, bool) {
+	if n, ok := x.(int); ok {
+		return int64(n), true
+	}
+	n, ok := x.(int64) // as from a method of a time
+	return n, ok
+}
+
+// nearest returns the float that the library takes for a number.
+func nearest(x any) (float64, bool) {
+	if n, ok := integerOf(x); ok {
+		return float64(n), true
+	}
+	if special, ok := x.(inexact); ok {
+		x = special.near
+	}
+	f, ok := x.(float64)
+	return f, ok
+}
+
+// numbers says what a value has, or the elements of a list. No float equals a large integer.
 type numbers struct{ float, largeInteger bool }
 
 func numbersOf(x any) (n numbers) {
-	switch x := x.(type) {
-	case float64:
-		n.float = true
-	case int:
-		n.largeInteger = x > 1<<53 || x < -1<<53
-	case int64: // as from a method of a time
-		n.largeInteger = x > 1<<53 || x < -1<<53
+	if i, ok := integerOf(x); ok {
+		return numbers{largeInteger: float64(i) >= math.MaxInt64 || int64(float64(i)) != i}
+	}
+	list, _ := x.([]any)
+	for _, element := range list {
+		of := numbersOf(element)
+		n = numbers{n.float || of.float, n.largeInteger || of.largeInteger}
+	}
+	_, isFloat := nearest(x)
+	n.float = n.float || isFloat
+	return n
+}
+
+// ties reports whether a has a number that is rounded, and then equals its counterpart in b.
+func ties(a, b any) bool {
+	switch a := a.(type) {
 	case []any:
-		for _, element := range x {
-			of := numbersOf(element)
-			n = numbers{n.float || of.float, n.largeInteger || of.largeInteger}
+		other, _ := b.([]any)
+		for i := 0; i < len(a) && len(a) == len(other); i++ {
+			if ties(a[i], other[i]) {
+				return true
+			}
+		}
+		return false
+	case map[string]any:
+		other, _ := b.(map[string]any)
+		if len(a) != len(other) {
+			return false
+		}
+		for name, member := range a {
+			if ties(member, other[name]) {
+				return true
+			}
+		}
+		return false
+	}
+	x, isNumber := nearest(a)
+	if y, ok := nearest(b); !isNumber || !ok || x != y {
+		return false
+	}
+	_, isInexact := a.(inexact)
+	return isInexact && a != b || numbersOf(a).largeInteger && numbersOf(b).float
+}
+
+// check warns of what an operator loses by the values of both operands.
+func (m *machine) check(op *operation) {
+	l, r := op.left, op.right
+	if l.use == compares {
+		candidates, isList := r.last.([]any)
+		if op.operator != "in" || !isList {
+			candidates = []any{r.last}
+		}
+		for _, x := range candidates {
+			if ties(l.last, x) {
+				m.warnOfDigits(l)
+			} else if ties(x, l.last) {
+				m.warnOfDigits(r)
+			}
+		}
+		return
+	}
+	for _, pair := range [...][2]*operand{{l, r}, {r, l}} {
+		if numbersOf(pair[0].last).largeInteger && (l.use == divides || numbersOf(pair[1].last).float) {
+			m.warnOfDigits(pair[0])
 		}
 	}
-	return n
+	a, isInteger := integerOf(l.last)
+	if b, ok := integerOf(r.last); ok && isInteger && overflows(op.operator, a, b) {
+		m.warnOfOverflow(l)
+	}
+}
+
+// leavesIntegers reports whether sum or int gives a number that no integer can hold.
+func (o *operand) leavesIntegers(x any) bool {
+	switch o.use {
+	case sums:
+		list, _ := x.([]any)
+		return slices.ContainsFunc(list, new(total).add)
+	case adds:
+		return o.sum.add(x)
+	}
+	return o.use == truncates && !fits(x, data.TypeInt64)
 }
 
 // open implements $open.
 func (m *machine) open(args ...any) (any, error) {
 	x, o := args[0], m.operands[args[1].(int)]
+	if o.use == restarts {
+		*o.sum = total{}
+		return x, nil
+	}
+	if o.last = x; o.completes != nil {
+		m.check(o.completes)
+	}
 	var lost losses
-	if m.hasInexact {
+	if _, isMap := x.(map[string]any); m.hasInexact && (!isMap || o.use != searches) { // in sees only the names of a map
 		x = lost.open(x, o.use)
 	}
-	o.last = numbersOf(x)
-	meetsFloat := o.use == divides || o.use == computes && o.last.float || o.left != nil && o.left.last.float
-	if lost.digits || o.last.largeInteger && meetsFloat {
+	if o.use == divides || o.use == computes || o.use == sums {
+		n := numbersOf(x)
+		lost.digits = lost.digits || n.largeInteger && (n.float || o.use == divides)
+	}
+	if lost.digits {
 		m.warnOfDigits(o)
 	}
-	if o.left != nil && o.left.last.largeInteger && o.last.float {
-		m.warnOfDigits(o.left)
+	if o.leavesIntegers(x) {
+		m.warnOfOverflow(o)
 	}
 	if lost.infinity && o.lostInfinity != m.loaded {
 		o.lostInfinity = m.loaded
@@ -160,22 +290,32 @@ func (m *machine) open(args ...any) (any, error) {
 	return x, nil
 }
 
-const infinityRemedy = "give such records another result, by testing FIELD > date('9999-12-31') || FIELD < date('0001-01-01') first"
+const infinityRemedy = "give such records another result, by testing FIELD != nil && (FIELD > date('9999-12-31') || " +
+	"FIELD < date('0001-01-01')) first"
+
+const floatRemedy = "accept the rounding with float(…) around that number, or with float(… ?? 0) if it may be nil"
+
+func (m *machine) warnOfOverflow(o *operand) {
+	if o.overflowed != m.loaded {
+		o.overflowed = m.loaded
+		m.warn(fmt.Sprintf("%s has overflowed an integer of 64 bits with %.100s, so its result may be wrong: compute it in SQL as a "+
+			"DECIMAL, or %s", o.key, o.source, floatRemedy))
+	}
+}
 
 func (m *machine) warnOfDigits(o *operand) {
 	if o.lostDigits != m.loaded {
 		o.lostDigits = m.loaded
 		m.warn(fmt.Sprintf("%s has computed with a number in %.100s that has more digits than a float, so its result may be wrong: "+
-			"compute it in SQL, or accept the rounding with float(…) around that number", o.key, o.source))
+			"compute it in SQL, or %s", o.key, o.source, floatRemedy))
 	}
 }
 
 // opening rewrites an expression so that it opens its operands.
 type opening struct {
 	*machine
-	key      string
-	sources  map[ast.Node]string // from before any rewriting
-	inserted map[ast.Node]bool
+	key     string
+	sources map[ast.Node]string // from before any rewriting
 }
 
 // passing lists the functions that only move the elements of their first argument, or hand them to a predicate.
@@ -186,7 +326,7 @@ var passing = []string{
 
 var functionUses = map[string]use{
 	"float": accepts, "string": prints, "toJSON": prints, "mean": divides, "median": divides, "round": divides, "floor": divides,
-	"ceil": divides,
+	"ceil": divides, "int": truncates, "sum": sums, "type": compares,
 }
 
 var operatorUses = map[string]use{
@@ -205,8 +345,7 @@ func (o *opening) visit(node ast.Node) {
 		}
 	case *ast.BinaryNode:
 		if u, ok := operatorUses[n.Operator]; ok && !isNil(n.Left) && !isNil(n.Right) {
-			left := o.wrap(&n.Left, u)
-			o.wrap(&n.Right, u).left = left
+			o.binary(n, u)
 		}
 	case *ast.MemberNode:
 		if _, isName := n.Property.(*ast.StringNode); !isName {
@@ -220,6 +359,22 @@ func (o *opening) visit(node ast.Node) {
 	case *ast.BuiltinNode:
 		o.builtin(n)
 	}
+}
+
+func (o *opening) binary(n *ast.BinaryNode, u use) {
+	_, endsInLiteral := literalOf(n.Right)
+	op := &operation{operator: n.Operator}
+	if endsInLiteral {
+		op.left, op.right = o.insert(&n.Left, u), o.wrap(&n.Right, u)
+		op.left.completes = op
+		return
+	}
+	op.left = o.wrap(&n.Left, u)
+	if n.Operator == "in" {
+		u = searches
+	}
+	op.right = o.insert(&n.Right, u)
+	op.right.completes = op
 }
 
 func (o *opening) call(n *ast.CallNode) {
@@ -240,6 +395,10 @@ func (o *opening) builtin(n *ast.BuiltinNode) {
 	computesResults := (n.Name == "sum" || n.Name == "sortBy") && len(n.Arguments) > 1 // those of its predicate
 	for i := range n.Arguments {
 		switch predicate, isPredicate := n.Arguments[i].(*ast.PredicateNode); {
+		case isPredicate && computesResults && n.Name == "sum":
+			list, term := o.insert(&n.Arguments[0], restarts), o.insert(&predicate.Node, adds)
+			list.sum = &total{}
+			term.sum, term.source = list.sum, o.sources[predicate]
 		case isPredicate && computesResults:
 			o.wrap(&predicate.Node, computes).source = o.sources[predicate]
 		case isPredicate, i == 0 && (passes || computesResults), n.Name == "concat", n.Name == "reduce":
@@ -249,15 +408,30 @@ func (o *opening) builtin(n *ast.BuiltinNode) {
 	}
 }
 
-// wrap returns the new operand.
-func (o *opening) wrap(node *ast.Node, u use) *operand {
-	if *node == nil || o.inserted[*node] {
-		return &operand{} // which is never used
+func literalOf(node ast.Node) (value any, ok bool) {
+	switch n := node.(type) {
+	case *ast.IntegerNode:
+		return n.Value, true
+	case *ast.FloatNode:
+		return n.Value, true
+	case nil, *ast.StringNode, *ast.BoolNode, *ast.NilNode:
+		return nil, true
 	}
+	return nil, false
+}
+
+// wrap returns the new operand. A literal needs no opening.
+func (o *opening) wrap(node *ast.Node, u use) *operand {
+	if value, ok := literalOf(*node); ok {
+		return &operand{key: o.key, source: o.sources[*node], use: u, last: value}
+	}
+	return o.insert(node, u)
+}
+
+func (o *opening) insert(node *ast.Node, u use) *operand {
 	o.operands = append(o.operands, &operand{key: o.key, source: o.sources[*node], use: u})
 	name := &ast.IdentifierNode{Value: openName}
 	call := &ast.CallNode{Callee: name, Arguments: []ast.Node{*node, &ast.IntegerNode{Value: len(o.operands) - 1}}}
-	o.inserted[name], o.inserted[call] = true, true
 	ast.Patch(node, call)
 	return o.operands[len(o.operands)-1]
 }

@@ -74,9 +74,9 @@ func (m *machine) compile(key, source string) (*program, error) {
 	}
 	// Types are checked first, since metering hides them.
 	_, err := expr.Compile(source, append(slices.Clip(options), expr.Optimize(false))...)
-	meter := &metering{names: map[string]bool{}, steps: m.steps}
+	meter := &metering{names: map[string]bool{}, steps: m.steps, seen: map[ast.Node]bool{}}
 	if !m.isSearch {
-		meter.opens = &opening{m, key, map[ast.Node]string{}, map[ast.Node]bool{}}
+		meter.opens = &opening{m, key, map[ast.Node]string{}}
 	}
 	var code *vm.Program
 	if err == nil {
