@@ -69,9 +69,9 @@ func (p *connectorsPage) commonKeys(plugin string) []report.Key {
 
 func (p *connectorsPage) common() {
 	p.Heading(2, "Common settings")
-	p.Paragraph("Only sinks have `topics` and `topics.regex`. Each connector's section gives its default " +
-		"converters. The mirrors copy bytes, so\n" +
-		"they have no settings for converters, transforms, errors or topic creation.")
+	p.Paragraph("Only sinks have `topics`, `topics.regex` and `filtered.changes`. Each connector's section gives its default " +
+		"converters.\n" +
+		"The mirrors copy bytes, so they have no settings for converters, transforms, errors or topic creation.")
 	keys := p.commonKeys("exec-sink")
 	withGroup, err := p.worker.Validate(p.t.Context(), caller.Who{}, "generator", map[string]string{"topic.creation.groups": "GROUP"})
 	if err != nil {

@@ -63,6 +63,8 @@ type Attempt struct {
 	// Copied gets the topics that are compacted or have change events, before a sink sends their first records, and again until it
 	// returns true. It may block, or be nil.
 	Copied func(context.Context, []*placement.Topic) bool
+	// WarnsOfFiltered reports whether a sink keeps the rows of a topic by key, and FilteredKey does not accept stale ones. It may be nil.
+	WarnsOfFiltered func(topic string) bool
 	// Reading is like Copied for all topics that a sink opens.
 	Reading func(context.Context, []*placement.Topic) bool
 	// Unordered means that a sink's target keeps partitions apart, so that added partitions hold no record back.

@@ -3,8 +3,8 @@ package runner
 // Transforms can make a target differ from its source without an error, in two ways:
 //
 //   - A step reports that it has changed or missed a value; see connect.Record.Warn. That is an incident of a source or a sink.
-//   - A step of a sink drops the update or the deletion of a row, which then stays in the target as it was. The offset of the partition
-//     keeps that until a user sets it. A deletion needs only one of its event and its tombstone.
+//   - A filter drops the update or the deletion of a row that a sink keeps by key, so that the row stays as it was. The offset of the
+//     partition keeps that until a user sets it. A deletion needs only one of its event and its tombstone.
 
 import (
 	"bytes"
@@ -16,6 +16,9 @@ import (
 )
 
 const maxStepWarnings = 100
+
+// FilteredKey is the setting with which a user accepts that transforms drop changes.
+const FilteredKey = "filtered.changes"
 
 // stepWarnings has when the steps last gave each warning, in Unix seconds.
 type stepWarnings map[string]int64
@@ -39,10 +42,14 @@ type deletion struct {
 	wasFiltered bool // lineage.filtered before it
 }
 
+func (k *sink) warnsOfFiltered(p *part) bool {
+	return k.WarnsOfFiltered != nil && k.WarnsOfFiltered(p.topic.Name)
+}
+
 // noteFiltered takes each record that has passed the transforms or was dropped by them. op is that of its envelope, or "".
 func (k *sink) noteFiltered(f *fetched, op string, kept bool) {
 	p, last := f.part, f.part.deletion
-	if !k.deletesRows() || f.Offset < p.transformed { // a merger may prepare a record again
+	if !k.warnsOfFiltered(p) || f.Offset < p.transformed { // a merger may prepare a record again
 		return
 	}
 	p.transformed, p.deletion = f.Offset+1, deletion{}
@@ -54,7 +61,7 @@ func (k *sink) noteFiltered(f *fetched, op string, kept bool) {
 		if kept && !last.kept {
 			p.filtered = last.wasFiltered
 		}
-	case kept || op == change.OpCreate || op == change.OpRead:
+	case kept || k.Chain.DroppedByName() || op == change.OpCreate || op == change.OpRead:
 	case op == change.OpTruncate || f.Key != nil && f.isChange(): // a row without an envelope may be an update
 		p.filtered = true
 	}
@@ -62,10 +69,10 @@ func (k *sink) noteFiltered(f *fetched, op string, kept bool) {
 
 func (k *sink) filterWarnings() (all []string) {
 	for _, p := range k.parts {
-		if name := p.topic.Name; p.filtered {
-			all = append(all, fmt.Sprintf("a transform has dropped updates or deletions of topic %s, so the target may keep stale rows: remove "+
-				"the cause, or filter in an SQL view, which deletes the rows that stop matching. Then %s. Setting those offsets unchanged "+
-				"only clears this warning", name, RebuildAdvice(k.Plugin.Name, k.name, name)))
+		if name := p.topic.Name; p.filtered && k.warnsOfFiltered(p) {
+			all = append(all, fmt.Sprintf("a transform has dropped updates or deletions of topic %s, so the target may keep stale rows. If that "+
+				"is intended, as with a filter on a column that never changes, set %s=accept. Otherwise remove the cause, or filter in an SQL "+
+				"view, which deletes the rows that stop matching. Then %s", name, FilteredKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
 		}
 	}
 	return slices.Compact(all)

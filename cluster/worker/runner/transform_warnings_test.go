@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/worker/runner"
-	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/connect/transform"
@@ -50,15 +49,14 @@ func TestSinkWarnsOfFilteredChanges(t *testing.T) {
 	for _, c := range []struct {
 		dropped          string
 		appends, isStale bool
-	}{{"u", false, true}, {"d0", false, true}, {"u", true, false}, {"c", false, false}, {"d", false, false}, {"0", false, false}} {
+	}{{"u", false, true}, {"d0", false, true}, {"u", true, false}, {"c", false, false}, {"d", false, false}, {"0", false, false},
+		{"Unwrap", false, false}, {"EventRouter", false, false}} {
 		t.Run(c.dropped, func(t *testing.T) {
 			w := newWorld(t, 1)
 			w.writeOperations("cud0")
 			attempt := func() runner.Attempt {
 				l := w.attempt(discarding)
-				if l.Key, l.Value = (text{}), (envelopes{}); !c.appends {
-					l.Copied = func(context.Context, []*placement.Topic) bool { return true }
-				}
+				l.Key, l.Value, l.WarnsOfFiltered = text{}, envelopes{}, func(string) bool { return !c.appends }
 				return l
 			}
 			l := attempt()
@@ -69,12 +67,28 @@ func TestSinkWarnsOfFilteredChanges(t *testing.T) {
 				}
 				return !strings.Contains(c.dropped, op), nil
 			}
+			if len(c.dropped) > 2 {
+				l.Chain, _ = transform.NewChain(connect.Config{
+					"transforms": "t", "transforms.t.type": c.dropped, "transforms.t.delete.tombstone.handling.mode": "drop",
+				}, transform.BuiltIn())
+				l.Transform = func(r *connect.Record) (bool, error) {
+					if op := string(r.StoredValue); op == "c" || op == "u" { // an outbox would reject these
+						return true, nil
+					}
+					return l.Chain.Apply(r)
+				}
+			}
 			first := w.start(l)
 			w.until("it has committed all", func() bool { return w.committed(l) == 4 })
 			w.must(first.stop())
 			next := attempt()
 			if w.opened(next, 0); warns(l, warning) != c.isStale || warns(next, warning) != c.isStale {
 				t.Fatalf("warnings %q, then %q", l.Progress.Status().Warnings, next.Progress.Status().Warnings)
+			}
+			accepting := attempt()
+			accepting.WarnsOfFiltered = nil
+			if warnings := w.opened(accepting, 0).Warnings; len(warnings) > 0 {
+				t.Error(warnings)
 			}
 			at := connect.Place{Partition: connect.Partition{Topic: w.name}, Offset: 4}
 			w.must(runner.AlterPositions(w.Context(), attempt(), runner.Positions{Sink: []connect.Place{at}}))

@@ -1,0 +1,34 @@
+package worker
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// keyedSinks has the sinks that are known to keep rows by key, with the settings under which they do so for a topic.
+var keyedSinks = map[string]func(c connect.Config, topic string) bool{
+	"sql-sink": func(c connect.Config, _ string) bool {
+		return c["insert.mode"] != "insert" && c["pk.mode"] != "none" && c["pk.mode"] != "kafka"
+	},
+	"iceberg-sink": func(c connect.Config, _ string) bool {
+		return c["mode"] != "append" && c["iceberg.tables.route-field"] == ""
+	},
+	"mongodb-sink": func(c connect.Config, _ string) bool { return c["document.id"] != "offset" },
+	"redis-sink":   func(c connect.Config, _ string) bool { return c["redis.type"] != "stream" },
+	"opensearch-sink": func(c connect.Config, topic string) bool {
+		return !c.Bool("key.ignore") && !slices.Contains(c.List("topic.key.ignore"), topic) && c["write.method"] != "create"
+	},
+}
+
+var filteredKey = connect.Key{
+	Name: runner.FilteredKey, Default: "warn", Choices: []string{"warn", "accept"},
+	Doc: "whether the status warns if a transform drops the update or deletion of a row that is kept by key",
+}
+
+// warnsOfFiltered implements runner.Attempt.WarnsOfFiltered.
+func (s *setup) warnsOfFiltered(topic string) bool {
+	isKeyed := keyedSinks[s.plugin.Name]
+	return isKeyed != nil && s.config[runner.FilteredKey] != "accept" && isKeyed(s.config, topic)
+}

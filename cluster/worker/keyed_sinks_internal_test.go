@@ -1,0 +1,25 @@
+package worker
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Goal: only a sink that keeps rows by key warns of filtered changes, and it has a setting that accepts them.
+func TestOnlyKeyedSinksWarnOfFilters(t *testing.T) {
+	for line, want := range map[string]bool{
+		"sql-sink": true, "sql-sink insert.mode=update": true, "sql-sink insert.mode=insert": false, "sql-sink pk.mode=kafka": false,
+		"sql-sink filtered.changes=accept": false, "iceberg-sink mode=auto": true, "iceberg-sink mode=append": false,
+		"http-sink": false, "nats-sink": false, "redis-sink redis.type=stream": false, "redis-sink redis.type=hash": true,
+		"mongodb-sink": true, "opensearch-sink": true, "opensearch-sink topic.key.ignore=t": false,
+	} {
+		name, setting, _ := strings.Cut(line, " ")
+		key, value, _ := strings.Cut(setting, "=")
+		s := setup{plugin: connect.Plugin{Name: name}, config: connect.Config{key: value}}
+		if got := s.attempt(nil, connect.Task{}).WarnsOfFiltered("t"); got != want {
+			t.Errorf("%s: got %t", line, got)
+		}
+	}
+}
