@@ -88,7 +88,7 @@ func text(args []any, i int) (s string) {
 }
 
 // functions returns the functions that metering inserts calls to.
-func (b *budget) functions() []expr.Option {
+func (b *budget) functions(fromJSON func(...any) (any, error)) []expr.Option {
 	options := []expr.Option{expr.Function(spendName, func(args ...any) (any, error) {
 		if len(args) > 1 {
 			return args[0], b.pay(valueCost + len(text(args, 0))*args[1].(int))
@@ -96,12 +96,15 @@ func (b *budget) functions() []expr.Option {
 		return args[0], b.spend(args[0])
 	})}
 	for name, cost := range prepaid {
-		call := builtin.Builtins[builtin.Index[name]]
+		call := builtin.Builtins[builtin.Index[name]].Func
+		if name == "fromJSON" {
+			call = fromJSON
+		}
 		options = append(options, expr.Function("$"+name, func(args ...any) (any, error) {
 			if err := b.pay(cost(args)); err != nil {
 				return nil, err
 			}
-			return call.Func(args...)
+			return call(args...)
 		}))
 	}
 	return options

@@ -68,6 +68,7 @@ const (
 	compares      // which is right for an infinite time
 	searches      // like compares, on the right of in
 	truncates     // to an integer
+	negates       // or takes the absolute value
 	sums          // the elements of a list
 	adds          // the results of the predicate of sum
 	restarts      // the list that such a predicate gets; it is not opened
@@ -241,13 +242,29 @@ func (m *machine) check(op *operation) {
 			m.warnOfDigits(pair[0])
 		}
 	}
-	a, isInteger := integerOf(l.last)
-	if b, ok := integerOf(r.last); ok && isInteger && overflows(op.operator, a, b) {
+	a, isInteger := countOf(l.last)
+	b, areIntegers := countOf(r.last)
+	if isInteger && areIntegers && overflows(op.operator, a, b) || op.operator == "-" && areTooFarApart(l.last, r.last) {
 		m.warnOfOverflow(l)
 	}
 }
 
-// leavesIntegers reports whether sum or int gives a number that no integer can hold.
+// countOf is integerOf that also takes the nanoseconds of a duration.
+func countOf(x any) (int64, bool) {
+	if d, ok := x.(time.Duration); ok {
+		return int64(d), true
+	}
+	return integerOf(x)
+}
+
+// areTooFarApart reports whether the difference of two times exceeds the 292 years of a duration.
+func areTooFarApart(a, b any) bool {
+	to, isTime := a.(time.Time)
+	from, areTimes := b.(time.Time)
+	return isTime && areTimes && !from.Add(to.Sub(from)).Equal(to)
+}
+
+// leavesIntegers reports whether sum, int, abs or a minus sign gives a number that no integer can hold.
 func (o *operand) leavesIntegers(x any) bool {
 	switch o.use {
 	case sums:
@@ -255,6 +272,9 @@ func (o *operand) leavesIntegers(x any) bool {
 		return slices.ContainsFunc(list, new(total).add)
 	case adds:
 		return o.sum.add(x)
+	case negates:
+		n, isInteger := countOf(x)
+		return isInteger && n == math.MinInt64
 	}
 	return o.use == truncates && !fits(x, data.TypeInt64)
 }
@@ -326,7 +346,7 @@ var passing = []string{
 
 var functionUses = map[string]use{
 	"float": accepts, "string": prints, "toJSON": prints, "mean": divides, "median": divides, "round": divides, "floor": divides,
-	"ceil": divides, "int": truncates, "sum": sums, "type": compares,
+	"ceil": divides, "int": truncates, "sum": sums, "type": compares, "abs": negates,
 }
 
 var operatorUses = map[string]use{
@@ -340,7 +360,9 @@ var comparingMethods = []string{"Before", "After", "Equal", "Compare"}
 func (o *opening) visit(node ast.Node) {
 	switch n := node.(type) {
 	case *ast.UnaryNode:
-		if n.Operator == "-" || n.Operator == "+" {
+		if n.Operator == "-" {
+			o.wrap(&n.Node, negates)
+		} else if n.Operator == "+" {
 			o.wrap(&n.Node, computes)
 		}
 	case *ast.BinaryNode:
@@ -380,7 +402,12 @@ func (o *opening) binary(n *ast.BinaryNode, u use) {
 func (o *opening) call(n *ast.CallNode) {
 	u := computes
 	if method, ok := n.Callee.(*ast.MemberNode); ok {
-		if name, ok := method.Property.(*ast.StringNode); ok && slices.Contains(comparingMethods, name.Value) {
+		name, _ := method.Property.(*ast.StringNode)
+		if name != nil && name.Value == "Sub" && len(n.Arguments) == 1 {
+			op := &operation{"-", o.insert(&method.Node, u), o.insert(&n.Arguments[0], u)}
+			op.left.completes = op // the library evaluates arguments before their method
+			return
+		} else if name != nil && slices.Contains(comparingMethods, name.Value) {
 			u = compares
 		}
 		o.wrap(&method.Node, u)
@@ -420,9 +447,9 @@ func literalOf(node ast.Node) (value any, ok bool) {
 	return nil, false
 }
 
-// wrap returns the new operand. A literal needs no opening.
+// wrap returns the new operand. A literal needs no opening, unless it may not fit an integer.
 func (o *opening) wrap(node *ast.Node, u use) *operand {
-	if value, ok := literalOf(*node); ok {
+	if value, ok := literalOf(*node); ok && u != truncates {
 		return &operand{key: o.key, source: o.sources[*node], use: u, last: value}
 	}
 	return o.insert(node, u)

@@ -81,7 +81,7 @@ func (m *machine) compile(key, source string) (*program, error) {
 	var code *vm.Program
 	if err == nil {
 		options = append(options, expr.Function(openName, m.open), expr.Optimize(false), expr.Patch(meter))
-		code, err = expr.Compile(source, slices.Concat(options, m.functions())...)
+		code, err = expr.Compile(source, slices.Concat(options, m.functions(m.fromJSON))...)
 	}
 	if wrong, ok := errors.AsType[*file.Error](err); ok {
 		return nil, fmt.Errorf("is no expression: %s, at %s", wrong.Message, place(wrong))
