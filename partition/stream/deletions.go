@@ -11,14 +11,14 @@ package stream
 //
 //	a purge, deletion or erasure, a time to live, the end of a schedule    this list
 //	MaxAge behind a record that stays                                      this list
-//	a MaxPerSubject beyond the history of a bucket                         this list
+//	a MaxPerSubject beyond the history of a bucket, a rollup of all        this list
 //	a read misses it in a log without compaction, as after damage          this list
 //	a rebuild misses it there                                              the reader, from the recorded losses: holes.go
 //	the log loses its end                                                  onDiverged
 //	MaxAge otherwise, MaxRecords, MaxBytes, the log start                  skipMissed, or the reader's queue
 //	work queue or interest retention                                       tailQueue; all gaps if the reader had no queue, or another
 //	compaction of a tombstone                                              missTombstones
-//	other MaxPerSubject or compaction, a rollup, a marker before a record  no loss: a newer record has replaced it
+//	other MaxPerSubject, rollups or compaction, a marker before a record   no loss: a newer record has replaced it
 //
 // The list begins with the first Tail, so other streams have no row for it. A Tail's response waits until the row is saved, so no reader
 // has a count that the next incarnation lacks.

@@ -185,8 +185,8 @@ func TestReplacedIsNoLoss(t *testing.T) {
 	}
 }
 
-// Goal: a rollup replaces, and so does a bucket's limit per subject, but a higher limit drops events. Method: 70 messages of a subject
-// while the copy is down.
+// Goal: a rollup of a subject replaces, and so does a bucket's limit per subject, but a higher limit drops events. Method: 70
+// messages of a subject while the copy is down.
 func TestOnlyDisplacedEventsAreLosses(t *testing.T) {
 	rollup := []record.Header{{Key: nats.HeaderRollup, Value: []byte("sub")}}
 	for _, c := range []struct {
@@ -195,6 +195,7 @@ func TestOnlyDisplacedEventsAreLosses(t *testing.T) {
 		report  string
 	}{
 		{config.Stream{AllowRollup: true}, rollup, ""},
+		{config.Stream{AllowRollup: true}, []record.Header{{Key: nats.HeaderRollup, Value: []byte("all")}}, "has removed up to"},
 		{config.Stream{AllowRollup: true, MaxRecords: 5}, nil, "has removed up to"},
 		{config.Stream{MaxPerSubject: 64}, nil, ""},
 		{config.Stream{MaxPerSubject: 65}, nil, "has removed up to"},

@@ -3,7 +3,11 @@ package stream
 // A source that gets another queue is a new feed, which begins where that queue does. Until its first response it answers for the
 // positions that it replaces: it asks whether the origin still has what they have read, and reports a gap or an overlap with them.
 
-import "github.com/millstream-io/millstream/proto/record"
+import (
+	"cmp"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
 
 // replaces reports whether a position is that of a removed source that read a feed's origin through another queue.
 func (f *feed) replaces(p *position) bool {
@@ -51,8 +55,9 @@ func (c *Core) seenByReplaced(f *feed) (seen Reached) {
 // cutReplaced takes the replaced positions back to where the origin has lost its end, so that compareWithReplaced finds the new
 // records that the feed's queue starts after.
 func (c *Core) cutReplaced(f *feed, end record.Offset) {
+	lost := cmp.Or(f.Seen, c.seenByReplaced(f)).Term // a position of a later term has read the new records
 	for _, p := range c.positions.byID {
-		if !f.replaces(p) || max(p.Seen.End, p.Next) <= end {
+		if !f.replaces(p) || p.Seen.Term > lost || max(p.Seen.End, p.Next) <= end {
 			continue
 		}
 		if p.Next > end {

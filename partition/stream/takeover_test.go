@@ -32,3 +32,23 @@ func TestLostEndBeforeTakeover(t *testing.T) {
 		same(t, "records", len(s.log), 7-int(start))
 	}
 }
+
+// Goal: a source that returns to an earlier position reports the repeated messages, also if a lost end lies between. Method: it gets a
+// consumer, which copies past the lost end, and loses it again.
+func TestReturnAfterLostEnd(t *testing.T) {
+	s := caughtUp(sourceOfA)
+	origin := s.origins["a"]
+	got[Put](t, origin, PutQueue{Name: "q", Config: queue.Config{Start: queue.StartOffset, StartOffset: 3}})
+	s.configure(settingsOf(&config.Stream{Sources: []config.StreamSource{{Name: "a", Queue: "q"}}}))
+	s.pass(3 * tailWait)
+	s.endTerm("a", 2)
+	origin.restart()
+	s.pass(3 * tailWait)
+	for range 4 {
+		origin.produce("new", false)
+	}
+	s.pass(3 * tailWait)
+	s.configure(settingsOf(&sourceOfA))
+	s.pass(3 * tailWait)
+	s.reports(t, "2 to 5 may be copied twice")
+}

@@ -244,7 +244,8 @@ func (m *mirrorTask) verify(ctx context.Context, t mirror.Topic) (mirror.Verifie
 func onlyHereWarning(t mirror.Topic, sum *comparison) string {
 	remedy := "a running mirror, or a promotion that reaches the source, removes them here too"
 	if !t.Mirrored() {
-		remedy = "if consumers must not get them, remove them here with `nats stream rmm`, and verify again"
+		remedy = "if consumers must not get them, remove them here with `nats stream rmm`, or those at the stream's start with " +
+			"`nats stream purge --seq`, and verify again"
 	}
 	var sequences []string
 	unnamed := sum.onlyHere

@@ -26,7 +26,7 @@ func (x *Index) noteExpired(o record.Offset) {
 }
 
 // TakeExpired returns how many records were removed since the last call for their time to live, for their age behind a record that
-// stays, or as noteDisplaced says, and the offset after the last of them.
+// stays, by a rollup of all subjects, or as noteDisplaced says, and the offset after the last of them.
 func (x *Index) TakeExpired() (records int64, end record.Offset) {
 	records, end = x.expired, x.expiredEnd
 	x.expired, x.expiredEnd = 0, 0

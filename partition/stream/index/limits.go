@@ -103,8 +103,10 @@ func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
 	if isRollup && allowed {
 		x.saved.unsaved = true // compaction may remove the record that caused this
 		switch {
-		case flags&rollsAll != 0:
-			x.removeBefore(o)
+		case flags&rollsAll != 0: // like a purge: a copy with a filter may not get the record that replaces all others
+			for first := x.first; first < o && x.removeAt(first); first = x.first {
+				x.noteExpired(first)
+			}
 		case x.subjects.blind:
 			x.Purge(only(s.name), o, 1)
 		default:
