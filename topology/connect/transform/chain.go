@@ -192,7 +192,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 		}
 		l.role = maskRoleOf(kind.Name, c)
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
-		l.dropsByName = kind.Name == unwrap.Name || kind.Name == eventRouter.Name
+		l.dropsByName = kind.Name == unwrap.Name && !dropsDeletionsUnasked(c) || kind.Name == eventRouter.Name
 		if l.isExpr {
 			l.mentions = mentionsOf(c)
 		}

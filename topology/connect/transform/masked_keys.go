@@ -6,7 +6,6 @@ package transform
 //	a mask of the value alone           the key still shows the text, and a sink may store it
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -62,10 +61,10 @@ func (w *keyWatch) follow(l *link, entered *connect.Record, key, value data.Valu
 		}
 		return
 	}
-	fields, _ := key.Tree.(data.Object)
-	for _, f := range fields {
-		text, isText := f.Value.(string)
-		if isText && countField(r.Value.Tree, f.Name, text) < countField(value.Tree, f.Name, text) {
+	for _, f := range fieldsOfKey(entered.Key) {
+		text := textOf(f.Value)
+		before, after := countField(value.Tree, f.Name, text), countField(r.Value.Tree, f.Name, text)
+		if after < before && (f.Name != "" || after == 0) { // without a name, another field may have had the same text
 			w.masked = append(w.masked, maskedText{text, l})
 		}
 	}
@@ -73,13 +72,34 @@ func (w *keyWatch) follow(l *link, entered *connect.Record, key, value data.Valu
 
 // end warns of the masked texts that the chain has left in the key.
 func (w *keyWatch) end(r *connect.Record) {
-	fields, _ := r.Key.Tree.(data.Object)
 	for _, m := range w.masked {
-		if i := slices.IndexFunc(fields, func(f data.Member) bool { return f.Value == m.text }); i >= 0 {
-			m.by.warn(fmt.Sprintf("it masks field %.100q in the value, but the key has it unmasked: use MaskPattern and MaskPattern$Key with "+
-				"the same hash.key, and copy the table again", fields[i].Name))
+		if slices.ContainsFunc(fieldsOfKey(r.Key), func(f data.Member) bool { return textOf(f.Value) == m.text }) {
+			m.by.warn("it masks a field in the value that the key has unmasked: use MaskPattern and MaskPattern$Key with the same hash.key, " +
+				"after a Cast to string for a number, and copy the table again")
 		}
 	}
+}
+
+// fieldsOfKey also reads the JSON that a converter has left as text or bytes. A key that is no object is one field without a name.
+func fieldsOfKey(key data.Value) data.Object {
+	tree := key.Tree
+	if text := textOf(tree); text != "" {
+		if parsed, err := data.ParseJSON([]byte(text)); err == nil {
+			tree = parsed
+		}
+	}
+	if fields, isObject := tree.(data.Object); isObject {
+		return fields
+	}
+	return data.Object{{Value: tree}}
+}
+
+// textOf returns "" for null and for an object.
+func textOf(tree any) string {
+	if _, isObject := tree.(data.Object); isObject || tree == nil {
+		return ""
+	}
+	return string(data.AppendText(nil, data.Value{Tree: tree}))
 }
 
 func isCapturedChange(r *connect.Record) bool {
@@ -90,11 +110,11 @@ func isCapturedChange(r *connect.Record) bool {
 	return captured
 }
 
-// countField returns how many fields of a name have a text, in an object and in the objects within it.
+// countField returns how many fields of a name have a text, in an object and in the objects within it. "" is any name, and no text.
 func countField(tree any, name, text string) (count int) {
 	fields, _ := tree.(data.Object)
 	for _, f := range fields {
-		if f.Name == name && f.Value == text {
+		if text != "" && (name == "" || f.Name == name) && textOf(f.Value) == text {
 			count++
 		}
 		count += countField(f.Value, name, text)

@@ -109,6 +109,11 @@ func deleteHandling(c connect.Config) (deletions string, tombstones bool) {
 	return "none", true
 }
 
+// dropsDeletionsUnasked reports whether deletions are dropped although the settings name only tombstones.
+func dropsDeletionsUnasked(c connect.Config) bool {
+	return c[deletesKey] == "" && c[oldDeletesKey] == "" && c.Bool(oldTombstonesKey)
+}
+
 func plainField(name string) *Field {
 	f := NewField(name)
 	f.path, f.literal = []string{name}, nil

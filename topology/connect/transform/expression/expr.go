@@ -169,11 +169,11 @@ func (s *step) narrow(result any, c computed, hasSchema bool) any {
 		s.machine.warn(fmt.Sprintf("%s has written a wrong number, since its result does not fit %s: set cast.%s to a wider type, or to "+
 			"string", c.key, c.cast, name))
 	case lost.digits:
-		s.machine.warn(fmt.Sprintf("%s has written a decimal as a float, which has fewer digits: set cast.%s to string, or to float64 to "+
-			"accept that. %s", c.key, name, keep))
+		s.machine.warn(fmt.Sprintf("%s has written a decimal as a float, which has fewer digits: set cast.%s to string or int64, or to "+
+			"float64 to accept that. %s", c.key, name, keep))
 	case t.Nanosecond()%1e6 != 0 && (hasSchema || c.cast != 0):
 		s.machine.warn(fmt.Sprintf("%s has cut a time to milliseconds: accept that with (…)?.Truncate(duration('1ms')), or write "+
-			"(…)?.Format('2006-01-02T15:04:05.999999999Z') and set cast.%s to string. %s", c.key, name, keep))
+			"(…)?.Format('2006-01-02T15:04:05.999999999Z07:00') and set cast.%s to string. %s", c.key, name, keep))
 	}
 	return result
 }

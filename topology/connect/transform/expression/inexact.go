@@ -41,7 +41,10 @@ type inexact struct {
 // floatOf returns a float64 if its shortest form is d, and else an inexact.
 func floatOf(d data.Decimal) any {
 	digits := d.String()
-	f, _ := strconv.ParseFloat(digits, 64) // overflow gives infinity
+	f, _ := strconv.ParseFloat(digits, 64)                   // overflow gives infinity
+	if size := math.Abs(f); size >= 1<<53 && size <= 1<<64 { // as an integer, such a float has other digits than its shortest form
+		return inexact{f, digits}
+	}
 	significant := strings.Trim(digits, "-0.")
 	count := len(significant) - strings.Count(significant, ".")
 	if count <= keptDigits && len(digits) < keptLength {
@@ -244,8 +247,12 @@ func (m *machine) check(op *operation) {
 	}
 	a, isInteger := countOf(l.last)
 	b, areIntegers := countOf(r.last)
-	if isInteger && areIntegers && overflows(op.operator, a, b) || op.operator == "-" && areTooFarApart(l.last, r.last) {
+	if isInteger && areIntegers && overflows(op.operator, a, b) {
 		m.warnOfOverflow(l)
+	} else if op.operator == "-" && areTooFarApart(l.last, r.last) && l.overflowed != m.loaded {
+		l.overflowed = m.loaded
+		m.warn(l.key + " has subtracted times that are more than 292 years apart, so its result may be wrong: subtract their Unix() " +
+			"seconds, or compare the times themselves")
 	}
 }
 
@@ -341,7 +348,7 @@ type opening struct {
 // passing lists the functions that only move the elements of their first argument, or hand them to a predicate.
 var passing = []string{
 	"all", "any", "one", "none", "count", "filter", "map", "reduce", "find", "findIndex", "findLast", "findLastIndex",
-	"len", "first", "last", "get", "take", "reverse", "concat", "flatten", "keys", "values",
+	"len", "first", "last", "get", "take", "reverse", "concat", "flatten", "keys", "values", "toPairs",
 }
 
 var functionUses = map[string]use{
@@ -419,7 +426,7 @@ func (o *opening) call(n *ast.CallNode) {
 
 func (o *opening) builtin(n *ast.BuiltinNode) {
 	passes := slices.Contains(passing, n.Name)
-	computesResults := (n.Name == "sum" || n.Name == "sortBy") && len(n.Arguments) > 1 // those of its predicate
+	computesResults := (n.Name == "sum" || n.Name == "sortBy" || n.Name == "groupBy") && len(n.Arguments) > 1 // those of its predicate
 	for i := range n.Arguments {
 		switch predicate, isPredicate := n.Arguments[i].(*ast.PredicateNode); {
 		case isPredicate && computesResults && n.Name == "sum":
