@@ -46,7 +46,7 @@ func (r *source) handOverCheckpoint() {
 	if c == nil {
 		return
 	}
-	ofAll := r.warnings()
+	ofAll := slices.Concat(r.transformWarnings(), r.warnings())
 	for i := range c.Tables {
 		c.Tables[i].Warnings = r.shown(slices.Concat(c.Tables[i].Warnings, ofAll))
 	}

@@ -5,6 +5,7 @@ package runner_test
 import (
 	"context"
 	"io"
+	"strings"
 	"sync"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 // rereading returns a record, announces a snapshot while the writer is busy with that, and then returns a truncation.
@@ -77,4 +79,26 @@ func TestSnapshotIsPublishedBeforeItsRecords(t *testing.T) {
 	}}
 	w.ends(l, nil)
 	w.has(w.name, 1, 1)
+}
+
+// Goal: the readers of a captured table get the warnings of its source's transforms. Method: a step that warns of the first record.
+func TestCheckpointHasWarningsOfSteps(t *testing.T) {
+	w := newWorld(t, 1)
+	source := &rereading{counter: counter{script: w.script(1, 0)}, writing: make(chan struct{}), announced: make(chan struct{})}
+	close(source.writing)
+	p := source.plugin()
+	p.Source = func(connect.Task) connect.Source { return source }
+	warning := connect.Transform{Name: "Warning", New: func(connect.Config) (connect.Step, []connect.Problem) {
+		return func(r *connect.Record) (bool, error) {
+			r.Warn("a value is changed")
+			return true, nil
+		}, nil
+	}}
+	l := w.attempt(p)
+	l.Chain, _ = transform.NewChain(connect.Config{"transforms": "w", "transforms.w.type": warning.Name}, []connect.Transform{warning})
+	l.Transform = l.Chain.Apply
+	w.ends(l, nil)
+	if got := l.Progress.Status().Checkpoint.Tables[0].Warnings; len(got) != 1 || !strings.Contains(got[0], "a value is changed") {
+		t.Errorf("the table has the warnings %q", got)
+	}
 }

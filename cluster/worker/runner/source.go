@@ -28,6 +28,7 @@ type source struct {
 
 	checkpointAt time.Time
 	mirrorMeter  mirrorMeter
+	stepWarnings stepWarnings
 
 	rewoundAt   int64                                // see sourceHistory
 	gapWarnings *atomic.Pointer[[]string]            // the writer's
@@ -46,7 +47,7 @@ func runSource(s *taskEnv, t times) error {
 	}
 	r := &source{taskEnv: s, times: t, plugin: s.Plugin.Source(s.Task), encoder: newEncoder(s, s.Transform)}
 	r.rewoundAt, r.gapWarnings, r.topicIDs = w.rewoundAt, &w.gapWarnings, &w.topicIDs
-	r.incidents, r.reported = &w.dropped.incidents, map[uint32]time.Time{}
+	r.incidents, r.reported, r.stepWarnings = &w.dropped.incidents, map[uint32]time.Time{}, stepWarnings{}
 	if plugin, ok := r.plugin.(history.Reporter); ok {
 		plugin.ReportTo(r.keepIncident)
 	}
@@ -121,12 +122,11 @@ func beginWriter(ctx context.Context, s *taskEnv) (*writer, connect.Resume, *ori
 
 func (r *source) read() error {
 	var measured time.Time
-	ofSteps := stepWarnings{}
 	for r.attemptCtx.Err() == nil {
 		if now := time.Now(); now.Sub(measured) >= tickInterval {
 			measured = now
 			lag, ofMirror := r.measureMirror()
-			r.measure(r.plugin, lag, slices.Concat(ofSteps.recent(r.taskEnv, r.keepIncident), r.warnings(), r.deletionWarnings(), ofMirror)...)
+			r.measure(r.plugin, lag, slices.Concat(r.transformWarnings(), r.warnings(), r.deletionWarnings(), ofMirror)...)
 		}
 		if err := r.acknowledge(r.calls); err != nil {
 			return err
@@ -169,6 +169,7 @@ func (r *source) fill(records []connect.Record) error {
 	e := r.encoder
 	e.batchSet = r.handoff.enter()
 	defer r.handoff.leave()
+	defer r.transformWarnings() // so that they are stored with their records
 	defer r.publish(&e.counts)
 	defer r.note() // also after an error or a panic: a batchSet has the source offsets of all its records
 	if e.stale() {

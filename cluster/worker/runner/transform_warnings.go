@@ -27,12 +27,19 @@ type stepWarnings map[string]int64
 func (w stepWarnings) recent(s *taskEnv, keep func(subject, warning string)) []string {
 	maps.DeleteFunc(w, func(_ string, at int64) bool { return !s.isRecent(at) })
 	for _, text := range s.Chain.TakeWarnings() {
-		if text += ". This warning ends an hour after the last such record"; len(w) < maxStepWarnings || w[text] != 0 {
-			w[text] = s.Task.Now().Unix()
+		text += ". This warning ends an hour after the last such record; what was written stays until it is copied again"
+		hasRoom := len(w) < maxStepWarnings || w[text] != 0
+		if now := s.Task.Now().Unix(); hasRoom && w[text] != now {
+			w[text] = now
 			keep(text, text)
 		}
 	}
 	return slices.Sorted(maps.Keys(w))
+}
+
+// transformWarnings goes to the status, and to those who read the source's tables.
+func (r *source) transformWarnings() []string {
+	return r.stepWarnings.recent(r.taskEnv, r.keepIncident)
 }
 
 // deletion is a partition's last record, if that is a delete event.
