@@ -87,6 +87,7 @@ func heldUpgradeOfOneNode(t *testing.T, r harness.Release) {
 	site.backUp()
 	site.expectMirrorsToWait()
 	site.expectTablesToWait()
+	site.expectNewSettingToWait()
 	site.expectJetStreamToWait("the upgrade is held open")
 	node.Kill()
 	site.expectUploadsToWait(dir)

@@ -17,3 +17,13 @@ func (s *featureSite) expectTablesToWait() {
 		s.t.Errorf("an Iceberg sink during the hold: %v\n%s", err, out)
 	}
 }
+
+// expectNewSettingToWait gives a sink of 0.3.0 a setting that only later releases know.
+func (s *featureSite) expectNewSettingToWait() {
+	create := exec.Command(harness.Binary(s.t), "connect", "create", "-", "--name", "filtered", "--http", s.node().HTTP())
+	create.Stdin = strings.NewReader("connector.class=http-sink\ntopics=sink_this\nurl=http://" + s.node().HTTP() +
+		"/none\nfiltered.changes=accept\n")
+	if out, err := create.CombinedOutput(); err == nil || !strings.Contains(string(out), "set it once the upgrade is finished") {
+		s.t.Errorf("filtered.changes during the hold: %v\n%s", err, out)
+	}
+}
