@@ -40,8 +40,8 @@ func maskRoleOf(kind string, c connect.Config) maskRole {
 
 // maskedText is a text of the key that a link has removed from the value.
 type maskedText struct {
-	text string
-	by   *link
+	name, text string
+	by         *link
 }
 
 // keyWatch follows one record through a chain.
@@ -61,11 +61,11 @@ func (w *keyWatch) follow(l *link, entered *connect.Record, key, value data.Valu
 		}
 		return
 	}
-	for _, f := range fieldsOfKey(entered.Key) {
+	for _, f := range slices.Concat(fieldsOfKey(entered.Key), fieldsOfKey(key)) {
 		text := textOf(f.Value)
 		before, after := countField(value.Tree, f.Name, text), countField(r.Value.Tree, f.Name, text)
 		if after < before && (f.Name != "" || after == 0) { // without a name, another field may have had the same text
-			w.masked = append(w.masked, maskedText{text, l})
+			w.masked = append(w.masked, maskedText{f.Name, text, l})
 		}
 	}
 }
@@ -73,7 +73,11 @@ func (w *keyWatch) follow(l *link, entered *connect.Record, key, value data.Valu
 // end warns of the masked texts that the chain has left in the key.
 func (w *keyWatch) end(r *connect.Record) {
 	for _, m := range w.masked {
-		if slices.ContainsFunc(fieldsOfKey(r.Key), func(f data.Member) bool { return textOf(f.Value) == m.text }) {
+		fields := fieldsOfKey(r.Key)
+		if i := slices.IndexFunc(fields, func(f data.Member) bool { return f.Name == m.name }); i >= 0 {
+			fields = fields[i : i+1] // another column of the key may have the same text
+		}
+		if slices.ContainsFunc(fields, func(f data.Member) bool { return textOf(f.Value) == m.text }) {
 			m.by.warn("it masks a field in the value that the key has unmasked: use MaskPattern and MaskPattern$Key with the same hash.key, " +
 				"after a Cast to string for a number, and copy the table again")
 		}

@@ -57,6 +57,8 @@ func TestMaskedKeysOfAnyForm(t *testing.T) {
 		{mask, []byte(`{"id":7}`), true},
 		{mask + ",n", int64(7), true},
 		{"ExtractField$Key ; field=id || " + mask, row[:1], true},
+		{"Unwrap || ValueToKey ; fields=n || MaskField ; fields=n", row[:1], true},
+		{remedy + " ; fields=id", row, false},
 		{mask, nil, false},
 		{"Unwrap || MaskField ; fields=n", row[:1], false},
 		{"Unwrap || MaskField ; fields=n", int64(7), false},

@@ -348,7 +348,7 @@ type opening struct {
 // passing lists the functions that only move the elements of their first argument, or hand them to a predicate.
 var passing = []string{
 	"all", "any", "one", "none", "count", "filter", "map", "reduce", "find", "findIndex", "findLast", "findLastIndex",
-	"len", "first", "last", "get", "take", "reverse", "concat", "flatten", "keys", "values", "toPairs",
+	"len", "first", "last", "get", "take", "reverse", "concat", "flatten", "keys", "values",
 }
 
 var functionUses = map[string]use{
@@ -426,14 +426,14 @@ func (o *opening) call(n *ast.CallNode) {
 
 func (o *opening) builtin(n *ast.BuiltinNode) {
 	passes := slices.Contains(passing, n.Name)
-	computesResults := (n.Name == "sum" || n.Name == "sortBy" || n.Name == "groupBy") && len(n.Arguments) > 1 // those of its predicate
+	computesResults := (n.Name == "sum" || n.Name == "sortBy") && len(n.Arguments) > 1 // those of its predicate
 	for i := range n.Arguments {
 		switch predicate, isPredicate := n.Arguments[i].(*ast.PredicateNode); {
 		case isPredicate && computesResults && n.Name == "sum":
 			list, term := o.insert(&n.Arguments[0], restarts), o.insert(&predicate.Node, adds)
 			list.sum = &total{}
 			term.sum, term.source = list.sum, o.sources[predicate]
-		case isPredicate && computesResults:
+		case isPredicate && (computesResults || n.Name == "groupBy"):
 			o.wrap(&predicate.Node, computes).source = o.sources[predicate]
 		case isPredicate, i == 0 && (passes || computesResults), n.Name == "concat", n.Name == "reduce":
 		default:

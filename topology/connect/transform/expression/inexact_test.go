@@ -231,7 +231,7 @@ func TestFunctionsExactOrWarned(t *testing.T) {
 		{"fromJSON('1234567890123456800') ;; cast.x=int64", "1234567890123456800"},
 		{"fromJSON('9007199254740992') ;; cast.x=string", `"9007199254740992"`},
 		{"int(fromJSON('1234567890123456800'))", "", "more digits than a float"},
-		{"len(toPairs(value)) + len(groupBy([value], .price))", "12"},
+		{"toJSON(toPairs({n: value.n})) contains '1.2345678901234569e+27'", "true", "more digits than a float"},
 		{"len(groupBy([value], .n))", "1", "more digits than a float"},
 		{"int((value.at - date('1900-01-01') + duration('1h') * 2).Hours())", "613610"},
 		{"value.at?.Sub(date('1970-01-01')).Seconds()", "1.000001"},
