@@ -218,6 +218,7 @@ func (r *source) note() {
 // cut waits until the writer has taken the batchSet.
 func (r *source) cut() (err error) {
 	r.note()
+	r.transformWarnings()
 	r.encoder.batchSet, err = r.handoff.awaitEmpty()
 	r.encoder.begin()
 	return err

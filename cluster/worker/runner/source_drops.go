@@ -7,6 +7,7 @@ package runner
 // Like its outputs, the row of a task that the connector no longer has goes to another task.
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"hash/crc32"
@@ -104,6 +105,14 @@ func (w *writer) changedDrops() []origin.Row {
 	d.stored.drops, d.stored.incidents = d.drops, incidents
 	value, _ := json.Marshal(degradedRow{d.drops.Note(), *incidents}) // numbers and text cannot fail
 	return []origin.Row{{Key: degradedKey(w.Task.Number), Value: value}}
+}
+
+// saveIncidents precedes the records. After a crash those are not transformed again, so a warning about them would not return.
+func (w *writer) saveIncidents(ctx context.Context) error {
+	if w.dropped.incidents.Load() == w.dropped.stored.incidents {
+		return nil
+	}
+	return w.sendRows(ctx, w.positions, w.changedDrops())
 }
 
 // keepIncident has the writer store a warning with its next rows.

@@ -89,6 +89,9 @@ func (w *writer) write(ctx context.Context, l *batchSet) error {
 	if err := w.saveOmissions(ctx, l); err != nil {
 		return err
 	}
+	if err := w.saveIncidents(ctx); err != nil {
+		return err
+	}
 	l.counts.settled = l.counts.out + l.counts.dead + l.counts.filtered
 	dead := l.counts.dead // send empties the counts
 	if err := w.send(ctx, l); err != nil {
