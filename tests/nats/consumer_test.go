@@ -219,8 +219,9 @@ func pullStatuses(r *reader) {
 	}
 	r.ok(beating.Unsubscribe())
 	r.until("nobody waits", func() bool { return r.info().NumWaiting == 0 })
-	last := r.pull("")
-	r.until("it waits", func() bool { return r.info().NumWaiting == 1 })
+	last := r.pull("2")
+	r.publish("2")
+	r.expect(last, "2") // a pull that has not reached the consumer yet counts as waiting too, but would get 503
 	r.ok(r.js.DeleteConsumer(r.Context(), r.stream, "c"))
 	r.expect(last, "409 Consumer Deleted")
 	r.expect(r.pull(""), "503")
