@@ -50,6 +50,9 @@ func TestFailureRecreated(t *testing.T) {
 	had := w.print(topic)
 	w.source.delete(topic)
 	eventually(t, func() error { _, err := w.source.admin.CreateTopic(inTime(t), partitions, 1, nil, topic); return err })
+	eventually(t, func() error { // the broker learns of it after the controller
+		return differ("the highest end offset", slices.Max(w.source.ends(topic)), 0)
+	})
 	w.source.write(25, topic)
 	w.staysStopped(topic, bystander, "recreated.*Delete the topic here", had)
 	if r := w.try("mirror", "verify", "old", topic); r.code == 0 {
