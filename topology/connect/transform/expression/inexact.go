@@ -367,9 +367,10 @@ var comparingMethods = []string{"Before", "After", "Equal", "Compare"}
 func (o *opening) visit(node ast.Node) {
 	switch n := node.(type) {
 	case *ast.UnaryNode:
-		if n.Operator == "-" {
+		switch n.Operator {
+		case "-":
 			o.wrap(&n.Node, negates)
-		} else if n.Operator == "+" {
+		case "+":
 			o.wrap(&n.Node, computes)
 		}
 	case *ast.BinaryNode:
