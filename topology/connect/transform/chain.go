@@ -90,7 +90,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			return false, fmt.Errorf("transform %s: %w", l.alias, err)
 		}
 		if l.isExpr {
-			columns.warnOfNaN(was, l)
+			columns.warnOfMentions(was, l)
 		}
 		if !keep {
 			c.dropper = l

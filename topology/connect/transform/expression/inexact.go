@@ -114,12 +114,13 @@ func (l *losses) open(x any, u use) any {
 type operand struct {
 	key, source string // the setting, and the text of the operand
 	use         use
+	isLiteral   bool
 	last        any        // its latest value before it was opened, or its literal
 	completes   *operation // if it is the last of the two operands that is opened
 	sum         *total     // for adds and restarts
 
 	// machine.loaded at its last warnings, so that a loop gives each once.
-	lostDigits, lostInfinity, overflowed int
+	lostDigits, lostInfinity, overflowed, tookText int
 }
 
 // operation is a binary operator with its operands.
@@ -225,6 +226,7 @@ func ties(a, b any) bool {
 
 // check warns of what an operator loses by the values of both operands.
 func (m *machine) check(op *operation) {
+	m.checkText(op)
 	l, r := op.left, op.right
 	if l.use == compares {
 		candidates, isList := r.last.([]any)
@@ -449,7 +451,9 @@ func literalOf(node ast.Node) (value any, ok bool) {
 		return n.Value, true
 	case *ast.FloatNode:
 		return n.Value, true
-	case nil, *ast.StringNode, *ast.BoolNode, *ast.NilNode:
+	case *ast.StringNode:
+		return n.Value, true
+	case nil, *ast.BoolNode, *ast.NilNode:
 		return nil, true
 	}
 	return nil, false
@@ -458,13 +462,14 @@ func literalOf(node ast.Node) (value any, ok bool) {
 // wrap returns the new operand. A literal needs no opening, unless it may not fit an integer.
 func (o *opening) wrap(node *ast.Node, u use) *operand {
 	if value, ok := literalOf(*node); ok && u != truncates {
-		return &operand{key: o.key, source: o.sources[*node], use: u, last: value}
+		return &operand{key: o.key, source: o.sources[*node], use: u, isLiteral: true, last: value}
 	}
 	return o.insert(node, u)
 }
 
 func (o *opening) insert(node *ast.Node, u use) *operand {
-	o.operands = append(o.operands, &operand{key: o.key, source: o.sources[*node], use: u})
+	_, isLiteral := literalOf(*node)
+	o.operands = append(o.operands, &operand{key: o.key, source: o.sources[*node], use: u, isLiteral: isLiteral})
 	name := &ast.IdentifierNode{Value: openName}
 	call := &ast.CallNode{Callee: name, Arguments: []ast.Node{*node, &ast.IntegerNode{Value: len(o.operands) - 1}}}
 	ast.Patch(node, call)
@@ -488,6 +493,10 @@ func (o *opening) sourceOf(node ast.Node) string {
 	case *ast.BinaryNode:
 		if n.Operator == "??" {
 			return o.sources[n.Left]
+		}
+	case *ast.BuiltinNode:
+		if n.Name == "string" {
+			return askedText
 		}
 	}
 	return fmt.Sprintf("the result at character %d", node.Location().From+1)

@@ -167,6 +167,8 @@ func TestTypesOfResultsStay(t *testing.T) {
 func TestMovedFieldsAndNaN(t *testing.T) {
 	for source, warns := range map[string]bool{
 		"value.nan ?? 0": true, "value['nan'] == nil": true, "value.nan": false, "value.price ?? 0": false,
+		"len(string(value))": true, "get(value, 'nan') ?? 0": true, "let f = 'nan'; value[f] ?? 0": true, "len(values(value))": true,
+		"get(value, 'price')": false, "len(toJSON(value.price))": false, "value != nil ? 1 : 0": false,
 		"(headers['ms-exact'] ?? '') matches 'NaN|Infinity' ? -1 : (value.nan ?? 0)": false,
 	} {
 		chain, problems := transform.NewChain(connect.Config{
@@ -178,7 +180,7 @@ func TestMovedFieldsAndNaN(t *testing.T) {
 		if _, err := chain.Apply(&r); err != nil || problems != nil {
 			t.Fatal(source, err, problems)
 		}
-		if got := chain.TakeWarnings(); len(got) > 0 != warns {
+		if got := chain.TakeWarnings(); strings.Contains(strings.Join(got, ""), "taken NaN") != warns {
 			t.Errorf("%s: %q", source, got)
 		}
 		if moved, _ := r.Value.Field("moved"); string(data.AppendJSON(nil, moved)) != wide {
