@@ -7,8 +7,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// keyedSinks has the sinks that are known to keep rows by key, with the settings under which they do so for a topic.
+// keyedSinks says under which settings a sink keeps the rows of a topic by key. One that is not listed may always do so: what a program,
+// a URL or another cluster does with the records is unknown.
 var keyedSinks = map[string]func(c connect.Config, topic string) bool{
+	"file-sink": appends, "s3-sink": appends, "influxdb-sink": appends, "graphite-sink": appends,
+
 	"sql-sink": func(c connect.Config, _ string) bool {
 		return c["insert.mode"] != "insert" && c["pk.mode"] != "none" && c["pk.mode"] != "kafka"
 	},
@@ -22,15 +25,17 @@ var keyedSinks = map[string]func(c connect.Config, topic string) bool{
 	},
 }
 
+func appends(connect.Config, string) bool { return false }
+
 var filteredKey = connect.Key{
 	Name: runner.FilteredKey, Default: "warn", Choices: []string{"warn", "accept"},
-	Doc: "whether the status warns if a transform drops the update or deletion of a row that is kept by key",
+	Doc: "whether the status warns if a transform drops the update or deletion of a row that the target may keep by key",
 }
 
 // warnsOfFiltered implements runner.Attempt.WarnsOfFiltered.
 func (s *setup) warnsOfFiltered(topic string) bool {
-	isKeyed := keyedSinks[s.plugin.Name]
-	return isKeyed != nil && s.config[runner.FilteredKey] != "accept" && isKeyed(s.config, topic)
+	isKeyed, isKnown := keyedSinks[s.plugin.Name]
+	return s.config[runner.FilteredKey] != "accept" && (!isKnown || isKeyed(s.config, topic))
 }
 
 // filteredProblems refuses filteredKey while a task may move to a node that does not know it.

@@ -7,12 +7,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Goal: only a sink that keeps rows by key warns of filtered changes, and it has a setting that accepts them.
+// Goal: only a sink that may keep rows by key warns of filtered changes, and it has a setting that accepts them.
 func TestOnlyKeyedSinksWarnOfFilters(t *testing.T) {
 	for line, want := range map[string]bool{
 		"sql-sink": true, "sql-sink insert.mode=update": true, "sql-sink insert.mode=insert": false, "sql-sink pk.mode=kafka": false,
 		"sql-sink filtered.changes=accept": false, "iceberg-sink mode=auto": true, "iceberg-sink mode=append": false,
-		"http-sink": false, "nats-sink": false, "redis-sink redis.type=stream": false, "redis-sink redis.type=hash": true,
+		"http-sink": true, "exec-sink": true, "kafka-sink": true, "custom": true, "custom filtered.changes=accept": false,
+		"file-sink": false, "s3-sink": false, "redis-sink redis.type=stream": false, "redis-sink redis.type=hash": true,
 		"mongodb-sink": true, "opensearch-sink": true, "opensearch-sink topic.key.ignore=t": false,
 	} {
 		name, setting, _ := strings.Cut(line, " ")

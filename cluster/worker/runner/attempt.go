@@ -63,7 +63,7 @@ type Attempt struct {
 	// Copied gets the topics that are compacted or have change events, before a sink sends their first records, and again until it
 	// returns true. It may block, or be nil.
 	Copied func(context.Context, []*placement.Topic) bool
-	// WarnsOfFiltered reports whether a sink keeps the rows of a topic by key, and FilteredKey does not accept stale ones. It may be nil.
+	// WarnsOfFiltered reports whether a sink may keep the rows of a topic by key, and FilteredKey does not accept stale ones. It may be nil.
 	WarnsOfFiltered func(topic string) bool
 	// Reading is like Copied for all topics that a sink opens.
 	Reading func(context.Context, []*placement.Topic) bool
