@@ -10,7 +10,7 @@ import (
 // keyedSinks says under which settings a sink keeps the rows of a topic by key. One that is not listed may always do so: what a program,
 // a URL or another cluster does with the records is unknown.
 var keyedSinks = map[string]func(c connect.Config, topic string) bool{
-	"file-sink": appends, "s3-sink": appends, "influxdb-sink": appends, "graphite-sink": appends,
+	"file-sink": neverKeyed, "s3-sink": neverKeyed, "influxdb-sink": neverKeyed, "graphite-sink": neverKeyed,
 
 	"sql-sink": func(c connect.Config, _ string) bool {
 		return c["insert.mode"] != "insert" && c["pk.mode"] != "none" && c["pk.mode"] != "kafka"
@@ -25,7 +25,7 @@ var keyedSinks = map[string]func(c connect.Config, topic string) bool{
 	},
 }
 
-func appends(connect.Config, string) bool { return false }
+func neverKeyed(connect.Config, string) bool { return false }
 
 var filteredKey = connect.Key{
 	Name: runner.FilteredKey, Default: "warn", Choices: []string{"warn", "accept"},

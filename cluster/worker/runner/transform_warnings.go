@@ -79,7 +79,7 @@ func (k *sink) filterWarnings() (all []string) {
 		if name := p.topic.Name; p.filtered && k.warnsOfFiltered(p) {
 			all = append(all, fmt.Sprintf("a transform has dropped updates or deletions of topic %s, so the target may keep stale rows. If that "+
 				"is intended, as with a filter on a column that never changes or a target that keeps no rows, set %s=accept. Otherwise remove "+
-				"the cause, or filter in an SQL view, which deletes the rows that stop matching. Then %s",
+				"the cause, or filter in an SQL view, which deletes the rows that stop matching. Then %s, which writes the whole topic again",
 				name, FilteredKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
 		}
 	}

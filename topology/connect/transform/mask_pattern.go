@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -24,6 +25,10 @@ const (
 )
 
 var errTooManyFindings = errors.New("the patterns match too often, or the masks would add more than 16 MiB: make the patterns narrower")
+
+// numberWithFraction matches a number such as a captured numeric without a precision, which is text. One in ten long ones passes for
+// a card. It is still masked, since it may be one.
+var numberWithFraction = regexp.MustCompile(`^-?\d+\.\d+$`)
 
 var maskPattern = sided{
 	name: "MaskPattern", doc: "Masks IP addresses, e-mail addresses, card numbers or a custom pattern in text.", new: newMaskPattern,
@@ -51,8 +56,9 @@ type masking struct {
 	hash    hash.Hash // may be nil
 	room    int       // what is left of maxGrowth
 
-	everything bool         // see masksEverything
-	warn       func(string) // of the current record; may be nil
+	guessesCards bool         // it searches all fields for cards
+	everything   bool         // see masksEverything
+	warn         func(string) // of the current record; may be nil
 }
 
 func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
@@ -68,6 +74,7 @@ func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
 			return nil, connect.Problemf("patterns", "takes ip, email and card; a custom pattern goes into regex")
 		}
 		m.finders = append(m.finders, finders...)
+		m.guessesCards = m.guessesCards || strings.EqualFold(name, "card") && len(c.List("fields")) == 0
 	}
 	if c["regex"] != "" {
 		if problems := m.addRegex(c); problems != nil {
@@ -130,7 +137,12 @@ func (m *masking) tree(v data.Value, name string) (_ any, err error) {
 	switch tree := v.Tree.(type) {
 	case string:
 		if v.Schema == nil || v.Schema.Name != data.NameUUID && v.Schema.Name != data.NameZonedTimestamp {
-			return m.text(tree)
+			masked, err := m.text(tree)
+			if masked != tree && m.guessesCards && m.warn != nil && numberWithFraction.MatchString(tree) {
+				m.warn(fmt.Sprintf("field %.100q has a number with a fraction, whose digits MaskPattern has masked as a card: list the "+
+					"fields to search in fields", name))
+			}
+			return masked, err
 		}
 	case []byte:
 		return m.bytes(tree, name)

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 // Goal: personal data is found in the forms that it has in logs, and what only looks like it stays. Method: a table; "" is unchanged.
@@ -30,10 +31,6 @@ func TestMaskPattern(t *testing.T) {
 		"no. 7 4111 1111 1111 1111 12/29":      "no. 7 XXXX XXXX XXXX 1111 12/29",
 		"3782-822463-10005":                    "XXXX-XXXXXX-X0005",
 		"4111111111111111@example.org":         "XXX",
-		"no.4111111111111111":                  "no.XXXXXXXXXXXX1111",
-		"4111111111111111.0":                   "XXXXXXXXXXXX1111.0",
-		"0.4111111111111111":                   "",
-		"-12.4111111111111111":                 "",
 
 		"1.2.3 1.2.3.256 1234.1.1.1 12:30:45 std::vector Face::add aa:bb:cc:dd:ee:01": "",
 		"4111111111111112 1700000000004 @ada a@b 2024-02-29T10:00:00Z ::":             "",
@@ -43,6 +40,24 @@ func TestMaskPattern(t *testing.T) {
 		}
 		if got := applied(chain, data.Text(in)); got != `"`+want+`"` {
 			t.Errorf("%s: %s, want %s", in, got, want)
+		}
+	}
+}
+
+// Goal: a number that is masked as a card is a warning, unless the user has named its field.
+func TestMaskedFractionWarns(t *testing.T) {
+	for _, c := range []struct {
+		text, fields string
+		warns        bool
+	}{
+		{"0.4111111111111111", "", true}, {"-4111111111111111.50", "", true}, {"0.4111111111111111", "n", false},
+		{"0.4111111111111112", "", false}, {"4111111111111111", "", false}, {"no.4111111111111111", "", false},
+	} {
+		settings := connect.Config{"transforms": "m", "transforms.m.type": "MaskPattern$Value", "transforms.m.fields": c.fields}
+		chain, problems := transform.NewChain(settings, transform.BuiltIn())
+		_, err := chain.Apply(&connect.Record{Value: data.Value{Tree: data.Object{{Name: "n", Value: c.text}}}})
+		if warnings := chain.TakeWarnings(); len(warnings) > 0 != c.warns || err != nil || problems != nil {
+			t.Errorf("%+v: %q, %v, %v", c, warnings, err, problems)
 		}
 	}
 }

@@ -25,20 +25,21 @@ type mention struct {
 	parent    string // the name just before it, if any
 	copy      *Field // that is set to it, if the expression does nothing else
 
-	readsNotes bool // the expression names change.HeaderExact
-	decodes    bool // the field is inside a call of fromBase64
-	testsNil   bool // the field is only compared with nil
+	readsNotes       bool // the expression names change.HeaderExact
+	takesAnyEncoding bool // the expression decodes the field, or only compares it with nil, with '' or with itself in the other row
 }
 
 // anyField is mentioned by an expression that hands a whole row to a function, or chooses its field by a variable.
 const anyField = ""
 
 var (
-	memberReference = regexp.MustCompile(`\??\.([\pL\w]+)|(?:\?\.)?\[\s*['"]([^'"]*)['"]\s*\]|\bget\([^'"]*['"]([^'"]*)['"]`)
-	wholeRow        = regexp.MustCompile(`\bvalue(?:\??\.(before|after))?\s*(?:$|[,)|;}\]]|\[\s*[^'"\s])`)
-	takesWholeRows  = regexp.MustCompile(`\b(toJSON|string|values|toPairs)\(|\bget\([^'"]*\)|\b(value|before|after)\[\s*[^'"\s]`)
-	nilTest         = regexp.MustCompile(`^\s*[=!]=\s*nil\b`)
-	laterDecoding   = regexp.MustCompile(`^\s*(?:\||(?:\?\?\s*\[\]\s*)?,\s*(?:toBase64\()?)\s*fromBase64\((?:\)|#)`) // in a pipe or a predicate
+	// fieldOrText matches .name, ['name'], and any other quoted text, which names a field only in a call of get.
+	fieldOrText    = regexp.MustCompile(`\??\.([\pL\w]+)|(?:\?\.)?\[\s*['"]([^'"]*)['"]\s*\]|'((?:[^'\\]|\\.)*)'|"((?:[^"\\]|\\.)*)"`)
+	wholeRow       = regexp.MustCompile(`\bvalue(?:\??\.(before|after))?\s*(?:$|[,)|;}\]]|\[\s*[^'"\s])`)
+	takesWholeRows = regexp.MustCompile(`\b(toJSON|string|values|toPairs)\(|\bget\([^'"]*\)|\b(value|before|after)\[\s*[^'"\s]`)
+
+	// decodesIndirectly matches a call in a pipe, in a predicate, or of a variable, whose field is unknown.
+	decodesIndirectly = regexp.MustCompile(`fromBase64\(\s*(?:\)|#|\w+\s*(?:\)|\?\?))`)
 )
 
 // mentionsOf takes the settings of Expr.
@@ -49,7 +50,8 @@ func mentionsOf(c connect.Config) (all []mention) {
 		if !sets && key != "filter" && key != "topic" {
 			continue
 		}
-		m, end := mention{key: key, readsNotes: strings.Contains(source, change.HeaderExact)}, 0
+		m, end := mention{key: key, readsNotes: strings.Contains(source, change.HeaderExact)}, -1
+		decodes := decodesIndirectly.MatchString(source)
 		if takesWholeRows.MatchString(source) {
 			for _, row := range wholeRow.FindAllStringSubmatch(source, -1) {
 				all = append(all, mention{key: key, name: anyField, parent: row[1], readsNotes: m.readsNotes})
@@ -58,17 +60,36 @@ func mentionsOf(c connect.Config) (all []mention) {
 		if sets && CopiedField(source) != nil {
 			m.copy = NewField(target)
 		}
-		for _, at := range memberReference.FindAllStringSubmatchIndex(source, -1) {
+		for _, at := range fieldOrText.FindAllStringSubmatchIndex(source, -1) {
+			if isText := max(at[2], at[4]) < 0; isText && !isInCall(source, at[0], "get") {
+				continue
+			}
 			if m.parent = m.name; at[0] != end {
 				m.parent = ""
 			}
-			m.name, end = source[max(at[2], at[4], at[6]):max(at[3], at[5], at[7])], at[1]
-			m.decodes = isInCall(source, at[0], "fromBase64") || laterDecoding.MatchString(source[end:])
-			m.testsNil = nilTest.MatchString(source[end:])
+			m.name, end = source[max(at[2], at[4], at[6], at[8]):max(at[3], at[5], at[7], at[9])], at[1]
+			m.takesAnyEncoding = decodes || isInCall(source, at[0], "fromBase64") || isComparedAsIs(source[:at[0]], m.name, source[end:])
 			all = append(all, m)
 		}
 	}
 	return all
+}
+
+var (
+	equalityBefore = regexp.MustCompile(`(nil|''|""|(?:before|after)\??\.\w+)\s*[=!]=\s*value[\w?.]*$`)
+	equalityAfter  = regexp.MustCompile(`^\s*[=!]=\s*(nil\b|''|""|value\.(?:before|after)\??\.\w+)`)
+)
+
+// isComparedAsIs takes the name of a field, and the expression's text on both sides of it.
+func isComparedAsIs(left, name, right string) bool {
+	const reach = 200 // bounds the work for a long expression
+	left = left[max(0, len(left)-reach):]
+	for _, match := range [][]string{equalityBefore.FindStringSubmatch(left), equalityAfter.FindStringSubmatch(right)} {
+		if match != nil && (!strings.Contains(match[1], ".") || strings.HasSuffix(match[1], "."+name)) {
+			return true
+		}
+	}
+	return false
 }
 
 // isInCall reports whether a call of the function encloses source[at].
@@ -88,9 +109,9 @@ func isInCall(source string, at int, function string) bool {
 
 // uses reports whether the expression does more with the field of c than copy it to a column, which keeps what the headers say of it.
 func (m mention) uses(c trace, v data.Value) bool {
-	inOtherRow := len(c.path) == 2 && (m.parent == beforeRow || m.parent == afterRow) && m.parent != c.path[0]
+	hasOtherParent := m.parent != "" && (len(c.path) < 2 || m.parent != c.path[len(c.path)-2])
 	isCopied := m.copy != nil && isColumn(m.copy.in(v))
-	return (m.name == anyField || m.name == c.path[len(c.path)-1]) && !inOtherRow && !isCopied
+	return (m.name == anyField || m.name == c.path[len(c.path)-1]) && !hasOtherParent && !isCopied
 }
 
 // warnOfMentions takes the value that the step of l has got.
@@ -107,7 +128,7 @@ func (t *tracer) warnOfMentions(v data.Value, l *link) {
 			case hasNaN && !m.readsNotes && m.uses(c, v):
 				l.warn(fmt.Sprintf("%s has taken NaN or an infinity in the decimal %.100q for nil: correct it at the source, or give such "+
 					"records their own result, by testing (headers['%s'] ?? '') matches 'NaN|Infinity' first", m.key, name, change.HeaderExact))
-			case isBase64 && m.name != anyField && !m.decodes && !m.testsNil && m.uses(c, v): // toJSON of a row should have base64
+			case isBase64 && m.name != anyField && !m.takesAnyEncoding && m.uses(c, v): // toJSON of a row should have base64
 				l.warn(fmt.Sprintf("%s has taken the base64 of the bytes %.100q for their text, so its result may be wrong: write "+
 					"fromBase64(… ?? '') around that field, and toBase64(…) around that if base64 is meant. For an array, write "+
 					"map(…, fromBase64(# ?? ''))", m.key, name))

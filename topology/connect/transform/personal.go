@@ -111,8 +111,8 @@ func findEmails(found []finding, s string) []finding {
 // findCards masks all but the last four of 13 to 19 digits that start with 2 to 6 and pass the Luhn check. Single spaces or
 // hyphens may separate the digits, and other numbers may surround them.
 func findCards(found []finding, s string) []finding {
-	for from, end := range runs(s, isDigit) {
-		if s[from] < '2' || s[from] > '6' || end == len(s) && beginsDecimal(s[:from]) {
+	for from := range runs(s, isDigit) {
+		if s[from] < '2' || s[from] > '6' {
 			continue
 		}
 		to := cardEnd(s, from)
@@ -135,13 +135,6 @@ func findCards(found []finding, s string) []finding {
 		}
 	}
 	return found
-}
-
-// beginsDecimal reports whether s is a whole number and its point. The fraction of a number, as which a captured numeric without a
-// precision arrives, is no card.
-func beginsDecimal(s string) bool {
-	whole, hasPoint := strings.CutSuffix(strings.TrimPrefix(s, "-"), ".")
-	return hasPoint && whole != "" && strings.Trim(whole, "0123456789") == ""
 }
 
 // cardEnd returns the end of the longest card number that starts at from, or 0 if there is none.

@@ -127,13 +127,13 @@ func (m *metering) Visit(node *ast.Node) {
 	isNew := !m.seen[*node] // a < b < c has the same b twice, whose parts must be rewritten once
 	m.seen[*node] = true
 	if m.opens != nil {
-		source := m.opens.sources[*node]
+		source, isText := m.opens.sources[*node], m.opens.texts[*node]
 		if isNew {
-			source = m.opens.sourceOf(*node)
+			source, isText = m.opens.sourceOf(*node), m.opens.meansText(*node)
 			m.opens.sources[*node] = source
 			m.opens.visit(*node)
 		}
-		defer func() { m.opens.sources[*node] = source }() // the node may be replaced by then
+		defer func() { m.opens.sources[*node], m.opens.texts[*node] = source, isText }() // the node may be replaced by then
 	}
 	if isNew {
 		m.rewriteParts(*node)

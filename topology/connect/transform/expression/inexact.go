@@ -112,12 +112,13 @@ func (l *losses) open(x any, u use) any {
 
 // operand is a place at which an expression opens a value.
 type operand struct {
-	key, source string // the setting, and the text of the operand
-	use         use
-	isLiteral   bool
-	last        any        // its latest value before it was opened, or its literal
-	completes   *operation // if it is the last of the two operands that is opened
-	sum         *total     // for adds and restarts
+	key, source          string // the setting, and the text of the operand
+	use                  use
+	isLiteral, meansText bool       // see opening.meansText
+	isSorted             bool       // it is a list that is sorted, or a key to sort by
+	last                 any        // its latest value before it was opened, or its literal
+	completes            *operation // if it is the last of the two operands that is opened
+	sum                  *total     // for adds and restarts
 
 	// machine.loaded at its last warnings, so that a loop gives each once.
 	lostDigits, lostInfinity, overflowed, tookText int
@@ -298,6 +299,9 @@ func (m *machine) open(args ...any) (any, error) {
 	if o.last = x; o.completes != nil {
 		m.check(o.completes)
 	}
+	if o.isSorted {
+		m.checkSorted(o)
+	}
 	var lost losses
 	if _, isMap := x.(map[string]any); m.hasInexact && (!isMap || o.use != searches) { // in sees only the names of a map
 		x = lost.open(x, o.use)
@@ -345,6 +349,7 @@ type opening struct {
 	*machine
 	key     string
 	sources map[ast.Node]string // from before any rewriting
+	texts   map[ast.Node]bool   // the results of meansText, likewise
 }
 
 // passing lists the functions that only move the elements of their first argument, or hand them to a predicate.
@@ -437,10 +442,11 @@ func (o *opening) builtin(n *ast.BuiltinNode) {
 			list.sum = &total{}
 			term.sum, term.source = list.sum, o.sources[predicate]
 		case isPredicate && (computesResults || n.Name == "groupBy"):
-			o.wrap(&predicate.Node, computes).source = o.sources[predicate]
+			key := o.wrap(&predicate.Node, computes)
+			key.source, key.meansText, key.isSorted = o.sources[predicate], o.texts[predicate], n.Name == "sortBy"
 		case isPredicate, i == 0 && (passes || computesResults), n.Name == "concat", n.Name == "reduce":
 		default:
-			o.wrap(&n.Arguments[i], functionUses[n.Name])
+			o.wrap(&n.Arguments[i], functionUses[n.Name]).isSorted = n.Name == "sort" && i == 0
 		}
 	}
 }
@@ -469,11 +475,12 @@ func (o *opening) wrap(node *ast.Node, u use) *operand {
 
 func (o *opening) insert(node *ast.Node, u use) *operand {
 	_, isLiteral := literalOf(*node)
-	o.operands = append(o.operands, &operand{key: o.key, source: o.sources[*node], use: u, isLiteral: isLiteral})
+	added := &operand{key: o.key, source: o.sources[*node], use: u, isLiteral: isLiteral, meansText: o.texts[*node]}
+	o.operands = append(o.operands, added)
 	name := &ast.IdentifierNode{Value: openName}
 	call := &ast.CallNode{Callee: name, Arguments: []ast.Node{*node, &ast.IntegerNode{Value: len(o.operands) - 1}}}
 	ast.Patch(node, call)
-	return o.operands[len(o.operands)-1]
+	return added
 }
 
 // sourceOf names a field as it is written, and anything else by its place, since its parts are rewritten already.
@@ -493,10 +500,6 @@ func (o *opening) sourceOf(node ast.Node) string {
 	case *ast.BinaryNode:
 		if n.Operator == "??" {
 			return o.sources[n.Left]
-		}
-	case *ast.BuiltinNode:
-		if n.Name == "string" {
-			return askedText
 		}
 	}
 	return fmt.Sprintf("the result at character %d", node.Location().From+1)

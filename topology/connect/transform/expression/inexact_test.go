@@ -168,7 +168,8 @@ func TestMovedFieldsAndNaN(t *testing.T) {
 	for source, warns := range map[string]bool{
 		"value.nan ?? 0": true, "value['nan'] == nil": true, "value.nan": false, "value.price ?? 0": false,
 		"len(string(value))": true, "get(value, 'nan') ?? 0": true, "let f = 'nan'; value[f] ?? 0": true, "len(values(value))": true,
-		"get(value, 'price')": false, "len(toJSON(value.price))": false, "value != nil ? 1 : 0": false,
+		"get([], 0) ?? value.nan ?? len('x')": true,
+		"get(value, 'price')":                 false, "len(toJSON(value.price))": false, "value != nil ? 1 : 0": false,
 		"(headers['ms-exact'] ?? '') matches 'NaN|Infinity' ? -1 : (value.nan ?? 0)": false,
 	} {
 		chain, problems := transform.NewChain(connect.Config{

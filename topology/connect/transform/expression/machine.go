@@ -76,7 +76,7 @@ func (m *machine) compile(key, source string) (*program, error) {
 	_, err := expr.Compile(source, append(slices.Clip(options), expr.Optimize(false))...)
 	meter := &metering{names: map[string]bool{}, steps: m.steps, seen: map[ast.Node]bool{}}
 	if !m.isSearch {
-		meter.opens = &opening{m, key, map[ast.Node]string{}}
+		meter.opens = &opening{m, key, map[ast.Node]string{}, map[ast.Node]bool{}}
 	}
 	var code *vm.Program
 	if err == nil {
