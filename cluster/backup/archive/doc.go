@@ -8,6 +8,7 @@
 //	damaged/TOPIC-ID/PARTITION/…               a mark: that segment could not be read, and must not be reused
 //	leases/KIND-RANDOM                         a backup or a prune is running
 //	parts/SESSION-NODE                         a node's share of a manifest that is not written yet
+//	restores/ID, restores/newest               the cluster that backs up here began with that restore, which must not be repeated
 //
 // Invariants:
 //   - A backup exists if its manifest does, and depends on no other manifest.

@@ -28,9 +28,10 @@ const (
 var keyIDPattern = regexp.MustCompile(`^([0-9a-f]{16})?$`)
 
 // Unencrypted names the objects that 0.3.0 must see: the marker, and the leases of prunes, for which its backups wait. The ids of the
-// recent backups are no secret, and must outlast any key.
+// recent backups and the records of restores are no secret, and must outlast any key.
 func Unencrypted(key string) bool {
-	return key == manifestKey(markerID) || strings.HasPrefix(key, recentKey) || strings.HasPrefix(key, leasesDir+pruneLease)
+	return key == manifestKey(markerID) || strings.HasPrefix(key, recentKey) || strings.HasPrefix(key, leasesDir+pruneLease) ||
+		strings.HasPrefix(key, restoresDir)
 }
 
 // pinKeys returns the store with its present keys, and their ids. The first encrypts. Without encryption, the only id is empty.

@@ -21,6 +21,7 @@ const (
 	marksDir     = "damaged/"
 	runsDir      = "runs/"
 	releasedDir  = "released/"
+	restoresDir  = "restores/"
 
 	segmentLayout = dataDir + "%x/%d/%020d-%020d-%x.%s"
 )

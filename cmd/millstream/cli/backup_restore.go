@@ -26,7 +26,7 @@ func (s *shell) backupRestoreCommand() *urfave.Command {
 			"on each with --nodes and --node. With --topic the nodes of a running cluster restore that topic.\n" +
 			"An interrupted restore resumes if it gets the same backup and options. The exit code is 7 if records are lost.\n" +
 			"With --if-new it is 0 then, and a repeated command prints the report again. It fails for a node that had other data before,\n" +
-			"and with 4 if the node's backup.url has backups of a cluster that was restored from the same data.",
+			"and with 4 if the node's backup.url shows that this data was restored before. It needs that setting, and records the restore there.",
 		Action: s.backupRestore,
 		Flags: slices.Concat([]urfave.Flag{
 			backupIDFlag(),

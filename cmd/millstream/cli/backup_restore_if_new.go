@@ -2,14 +2,18 @@ package cli
 
 // `backup restore --if-new` precedes every start of every node, and goes by the data directory:
 //
-//	new, and the node would found a cluster    restore, and leave a receipt; but fail if its own backups show an earlier restore
+//	new, and the node would found a cluster    restore, and leave a receipt; but fail if its backup.url shows an earlier restore
 //	new, and the node would join one           leave a receipt
 //	a node's, with a receipt for this request  print the receipt's report again
 //	any other node's                           fail, since its start would pass for a restore
 //
 // A receipt is a text file. Its first line is the request, and the rest is the report.
+//
+// A receipt is lost with its volume, so the restore is also recorded at the node's backup.url. That happens after the restore, so that an
+// interrupted one can be repeated on any volume, and before the command succeeds, so that no node takes writes without the record.
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,11 +30,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/backup/archive"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/objectstore"
 )
 
 const (
-	receiptName = "restored.txt"
-	joinsReport = "nothing is restored here: this node gets its data from the cluster that it joins\n"
+	receiptName  = "restored.txt"
+	recordedName = "restore-recorded.txt" // names the request and the backup.url that has its record
+	joinsReport  = "nothing is restored here: this node gets its data from the cluster that it joins\n"
 )
 
 func (s *shell) restoreIfNew(c *urfave.Context, source backup.Source) error {
@@ -61,34 +67,80 @@ func (s *shell) restoreIfNew(c *urfave.Context, source backup.Source) error {
 	defer cancel()
 	switch founds, err := cluster.WouldFound(ctx, config.member, func(why string) { s.notef("%s", printable(why)) }); {
 	case fault.CodeOf(err) == fault.DuplicateResource:
-		return s.repeatReport(receipt, source.ID, request)
+		if err := s.repeatReport(receipt, source.ID, request); err != nil {
+			return err
+		}
+		return s.recordRestore(ctx, c, source.ID, config.backup.URL)
 	case err != nil:
 		return backupFailed(c, notRestored, err)
 	case founds:
 		if err := s.checkFirstRestore(ctx, c, source.ID, config.backup.URL); err != nil {
 			return err
 		}
-		return s.restoreNode(c, source, keep)
+		if err := s.restoreNode(c, source, keep); err != nil {
+			return err
+		}
+		return s.recordRestore(ctx, c, source.ID, config.backup.URL)
 	}
 	fmt.Fprint(s.Stdout, joinsReport)
 	if err := os.MkdirAll(c.String("data"), 0o700); err != nil {
 		return err
 	}
-	return keep(joinsReport)
+	if err := keep(joinsReport); err != nil {
+		return err
+	}
+	// The running nodes have written the record, so a node can be replaced while the store is down.
+	return replaceFile(filepath.Join(c.String("data"), recordedName), recordedText(source.ID, config.backup.URL))
 }
 
-// checkFirstRestore fails if ownURL, the node's location for backups, shows that its cluster has run before. The empty directory is then
-// a lost volume, and the restore would go back behind those backups.
-func (s *shell) checkFirstRestore(ctx context.Context, c *urfave.Context, id, ownURL string) error {
-	if ownURL == "" {
+func recordedText(id, ownURL string) []byte { return fmt.Appendf(nil, "%q --id=%q\n", ownURL, id) }
+
+// recordRestore makes sure that ownURL, the node's location for backups, has the record of the request. It needs the store only the first
+// time, and when the id or the location has changed.
+func (s *shell) recordRestore(ctx context.Context, c *urfave.Context, id, ownURL string) error {
+	if ownURL == "" { // then checkFirstRestore allows no restore
 		return nil
 	}
-	from, err := s.backupStore(c)
+	recorded := filepath.Join(c.String("data"), recordedName)
+	if text, err := os.ReadFile(recorded); err == nil && bytes.Equal(text, recordedText(id, ownURL)) {
+		return nil
+	}
+	opener, _, err := s.restoreOpener(c)
 	if err != nil {
 		return err
 	}
-	opener := cluster.ObjectStore{Drivers: from.Drivers, KeyFile: from.KeyFile, AllowPlaintext: from.AllowPlaintext}.Opener()
-	source, err := opener.Open(from.URL)
+	own, err := opener.Open(ownURL)
+	if err == nil {
+		defer func() { _ = own.Close() }() // it only releases connections
+		err = archive.RecordRestore(ctx, own, id)
+	}
+	if err != nil {
+		return fail(exitOf(err), "the restore is complete, but not recorded, so the loss of all volumes would repeat it").because("%v", err).
+			hint("let the node write to its %s or give it another, and run this again, which keeps the data; or start the node without "+
+				"this command (in Helm: remove the values under restore)", backupURLKey)
+	}
+	return replaceFile(recorded, recordedText(id, ownURL))
+}
+
+// restoreOpener opens locations with the command's keys and S3 options. from is the location of the backup.
+func (s *shell) restoreOpener(c *urfave.Context) (_ objectstore.Opener, from string, _ error) {
+	b, err := s.backupStore(c)
+	return cluster.ObjectStore{Drivers: b.Drivers, KeyFile: b.KeyFile, AllowPlaintext: b.AllowPlaintext}.Opener(), b.URL, err
+}
+
+// checkFirstRestore fails if ownURL, the node's location for backups, shows that its cluster has run before. The empty directory is then
+// a lost volume, and the restore would drop what that cluster has written.
+func (s *shell) checkFirstRestore(ctx context.Context, c *urfave.Context, id, ownURL string) error {
+	if ownURL == "" {
+		return usage("--if-new needs the node's %s", backupURLKey).
+			because("it records the restore there, so that the loss of all volumes does not repeat it").
+			hint("set %s to a location that the node may write to; it needs no schedule", setting{key: backupURLKey}.env())
+	}
+	opener, from, err := s.restoreOpener(c)
+	if err != nil {
+		return err
+	}
+	source, err := opener.Open(from)
 	if err != nil {
 		return backupFailed(c, notRestored, err)
 	}
@@ -97,7 +149,7 @@ func (s *shell) checkFirstRestore(ctx context.Context, c *urfave.Context, id, ow
 	if err != nil {
 		return backupFailed(c, notRestored, err)
 	}
-	const unread = notRestored + ", since its " + backupURLKey + " cannot be searched for newer backups"
+	const unread = notRestored + ", since its " + backupURLKey + " cannot be searched for an earlier restore"
 	own, err := opener.Open(ownURL)
 	if err != nil {
 		return backupFailed(c, unread, err)
@@ -111,14 +163,25 @@ func (s *shell) checkFirstRestore(ctx context.Context, c *urfave.Context, id, ow
 		s.notef("warning: %s has backup %s, which is later than %s and cannot be read; `millstream backup ls` says why", own.URL(""),
 			doubtful[0], wanted.ID)
 	}
-	if later == nil {
+	if later != nil {
+		return fail(exitConflict, notRestored).
+			because("this data was restored before: %s has backup %s, as of %s, of a related cluster whose changes backup %s, as of %s, lacks",
+				own.URL(""), later.ID, later.Time.Format(time.RFC3339), wanted.ID, wanted.Time.Format(time.RFC3339)).
+			hint("if that cluster was a rehearsal, or to go back on purpose, give the nodes another %s; to continue it, restore %s with --id %s "+
+				"(in Helm: restore.url and restore.id)", backupURLKey, own.URL(""), later.ID)
+	}
+	record, err := archive.RestoreRecord(ctx, own, id)
+	if err != nil {
+		return backupFailed(c, unread, err)
+	}
+	if record == "" {
 		return nil
 	}
 	return fail(exitConflict, notRestored).
-		because("this data was restored before: %s has backup %s, as of %s, of a related cluster whose changes backup %s, as of %s, lacks",
-			own.URL(""), later.ID, later.Time.Format(time.RFC3339), wanted.ID, wanted.Time.Format(time.RFC3339)).
-		hint("if that cluster was a rehearsal, or to go back on purpose, give the nodes another %s; to continue it, restore %s with --id %s "+
-			"(in Helm: restore.url and restore.id)", backupURLKey, own.URL(""), later.ID)
+		because("this restore was done before, as %s records, and backup %s, as of %s, may lack what that cluster has written",
+			record, wanted.ID, wanted.Time.Format(time.RFC3339)).
+		hint("bring back that cluster's volumes if you can; to restore once more, delete that object, or give the nodes another %s; "+
+			"for another backup, name it with --id (in Helm: restore.id)", backupURLKey)
 }
 
 // repeatReport prints the report of a receipt, and fails unless there is one for the request with this id.

@@ -106,8 +106,9 @@ func TestRestoreIfNew(t *testing.T) {
 		t.Errorf("commands connect to %s: %v", at, err)
 	}
 	commandLine(t, "", s.Environ, "backup", "create").must(t, exitOK)
+	own := []string{"MILLSTREAM_BACKUP_URL=" + t.TempDir()}
 	restore := func(options ...string) outcome {
-		return commandLine(t, "", nil, append([]string{"backup", "restore", location, "--if-new"}, options...)...)
+		return commandLine(t, "", own, append([]string{"backup", "restore", location, "--if-new"}, options...)...)
 	}
 	for _, want := range []string{"^restored node 1", "^the node keeps its data.*\nrestored node 1"} {
 		if printed := restore("--data", data).must(t, exitOK).stdout; !regexp.MustCompile(want).MatchString(printed) {
@@ -146,8 +147,9 @@ func TestRestoreIfNewRepeatsLosses(t *testing.T) {
 	}
 	restore := []string{"backup", "restore", location, "--allow-partial", "--data"}
 	commandLine(t, "", nil, append(restore, t.TempDir())...).must(t, exitPartial)
+	own := []string{"MILLSTREAM_BACKUP_URL=" + t.TempDir()}
 	for range 2 {
-		printed := commandLine(t, "", nil, append(restore, data, "--if-new")...).must(t, exitOK).stdout
+		printed := commandLine(t, "", own, append(restore, data, "--if-new")...).must(t, exitOK).stdout
 		if !strings.Contains(printed, "missing: logs/0") {
 			t.Error(printed)
 		}
@@ -189,8 +191,11 @@ func TestRestoreIfNewAfterLostVolume(t *testing.T) {
 		restore(own, newer, t.TempDir(), own).must(t, exitOK)
 		restore(location, old, t.TempDir(), t.TempDir()).must(t, exitOK)
 		last := backUp(original)
-		restore(location, last, t.TempDir(), own).must(t, exitOK) // a restore after a rehearsal
-		if shared {                                               // then the restored cluster was a rehearsal
+		restore(location, last, t.TempDir(), own).must(t, exitOK)              // a restore after a rehearsal
+		if err := os.Remove(filepath.Join(own, "restores", old)); err != nil { // from here on only the backups tell
+			t.Fatal(err)
+		}
+		if shared { // then the restored cluster was a rehearsal
 			restore(location, old, t.TempDir(), own).must(t, exitOK)
 		} else {
 			restore(location, "", t.TempDir(), own).must(t, exitConflict).says(t, "--id "+newer)
@@ -200,6 +205,78 @@ func TestRestoreIfNewAfterLostVolume(t *testing.T) {
 			restore(location, old, t.TempDir(), own).must(t, exitOK).says(t, "backup "+newer+", which is later")
 		}
 	}
+}
+
+// Goal: a restored node that loses its directory before any backup of its own does not restore again, and both remedies work, once.
+// Method: restore into empty directories, by id and the newest; with the original's location and with another.
+func TestRestoreIfNewHappensOnce(t *testing.T) {
+	location := t.TempDir()
+	original := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Backup: backup.Config{URL: location}})
+	made, err := original.Backup(t.Context(), backup.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id, name := range map[string]string{made.ID: made.ID, "": "newest"} {
+		restore := func(url string) outcome {
+			env := []string{"MILLSTREAM_BACKUP_URL=" + url}
+			return commandLine(t, "", env, "backup", "restore", location, "--if-new", "--id="+id, "--data", t.TempDir())
+		}
+		for _, own := range []string{location, filepath.Join(t.TempDir(), "not-yet")} {
+			record := filepath.Join(own, "restores", name)
+			restore(own).must(t, exitOK)
+			if _, err := original.Backup(t.Context(), backup.Options{}); err != nil { // the newest is another one now
+				t.Fatal(err)
+			}
+			commandLine(t, "", nil, "backup", "prune", location, "--keep", "100", "--delete-unexplained").must(t, exitOK)
+			restore(own).must(t, exitConflict).says(t, "done before", record, "delete that object", "another backup.url")
+			restore(t.TempDir()).must(t, exitOK)
+			if err := os.Remove(record); err != nil {
+				t.Fatal(err)
+			}
+			restore(own).must(t, exitOK)
+			restore(own).must(t, exitConflict)
+		}
+		restore("").must(t, exitUsage).says(t, "MILLSTREAM_BACKUP_URL")
+	}
+}
+
+// Goal: no node starts before its restore is recorded, a failed restore leaves no record, and the record follows backup.url. Later starts
+// need no store. Method: take the backup's records away for a while; a link to nowhere makes a folder unwritable, also for root.
+func TestRestoreIfNewRecordsBeforeTheStart(t *testing.T) {
+	location, own, moved, data := t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Backup: backup.Config{URL: location}})
+	_, err := m.Client().CreateTopic(t.Context(), client.NewTopic{Name: "logs", Partitions: 1})
+	check(err)
+	_, err = m.Client().Produce(t.Context(), client.Record{Topic: "logs"})
+	check(err)
+	_, err = m.Backup(t.Context(), backup.Options{})
+	check(err)
+	restore := func(data, url string) outcome {
+		return commandLine(t, "", []string{"MILLSTREAM_BACKUP_URL=" + url}, "backup", "restore", location, "--if-new", "--data", data)
+	}
+	check(os.Rename(filepath.Join(location, "data"), filepath.Join(location, "away")))
+	restore(t.TempDir(), own).must(t, exitFailure).says(t, notRestored)
+	check(os.Rename(filepath.Join(location, "away"), filepath.Join(location, "data")))
+
+	records := filepath.Join(own, "restores")
+	check(os.Symlink(filepath.Join("no", "where"), records))
+	for range 2 {
+		restore(data, own).must(t, exitFailure).says(t, "complete, but not recorded", "keeps the data")
+	}
+	check(os.Remove(records))
+	for _, url := range []string{own, moved} {
+		restore(data, url).must(t, exitOK)
+		restore(t.TempDir(), url).must(t, exitConflict)
+	}
+	check(os.RemoveAll(moved))
+	check(os.WriteFile(moved, nil, 0o600))
+	restore(data, moved).must(t, exitOK)
 }
 
 // Goal: a node that has joined a restored cluster starts when the request gets the backup's id. Method: its receipt.

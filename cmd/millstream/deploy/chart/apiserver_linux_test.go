@@ -226,8 +226,8 @@ func TestRestoreNeedsANewRelease(t *testing.T) {
 	}
 	a := startAPIServer(t)
 	run := func(verb, release, id string) string {
-		values := "{restore: {url: 's3://a', id: " + id + "}, upgrade: {allowUnready: true}}" // no pod exists
-		out, _ := helm(t, a.kubeconfig, values, verb, release, chart).CombinedOutput()        // it tells the result
+		values := "{restore: {url: 's3://a', id: " + id + "}, backup: {url: 's3://b'}, upgrade: {allowUnready: true}}" // no pod exists
+		out, _ := helm(t, a.kubeconfig, values, verb, release, chart).CombinedOutput()                                 // it tells the result
 		return string(out)
 	}
 	for name, labels := range map[string]object{"data-left-1": {"app.kubernetes.io/instance": "left"}, "data-new-0": {}} {

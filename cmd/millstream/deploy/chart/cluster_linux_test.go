@@ -258,7 +258,8 @@ func TestBackUpAndRestore(t *testing.T) {
 	k.deletePod("new-2") // it has joined, and starts again with its data
 	k.sync("new")
 	// Helm accepts this, since the StatefulSet reports no ready pod.
-	succeed(t, helm(t, k.kubeconfig, shared+"restore: {url: '"+bucket+"/old', id: other}", "upgrade", "new", chart))
+	other := fmt.Sprintf("backup: {url: '%[1]s/new'}\nrestore: {url: '%[1]s/old', id: other}", bucket)
+	succeed(t, helm(t, k.kubeconfig, shared+other, "upgrade", "new", chart))
 	has(t, k.failure("new", "new-2"), "began with another restore")
 }
 

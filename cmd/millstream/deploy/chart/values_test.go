@@ -57,6 +57,7 @@ func TestWrongValues(t *testing.T) {
 		"security: {certificateSecret: a}":       "security.enabled",
 		"backup: {interval: 1h}":                 "backup.url",
 		"backup: {url: /var/lib/millstream/b}":   "volumeMounts",
+		"restore: {url: 's3://a'}":               "needs backup.url",
 		"restore: {id: a}":                       "restore.url",
 		"settings: {link: {secret: a}}":          "linkSecret",
 		"settings: {link_secret: a}":             "linkSecret",
@@ -195,6 +196,7 @@ func TestValuesStayText(t *testing.T) {
 	values, err := json.Marshal(object{
 		"settings": object{"oauth.audience": text, "tasks": object{"state_bytes": 1 << 30}}, "s3": object{"region": text},
 		"restore": object{"url": "s3://a/$(POD_NAME)' #", "id": text, "exclude": []string{text}}, "podAnnotations": object{"note": text},
+		"backup": object{"url": "s3://b"},
 	})
 	check(t, err)
 	pod := render(t, "a", string(values))["StatefulSet/a"].at("spec.template")

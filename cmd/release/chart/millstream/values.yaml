@@ -123,6 +123,7 @@ backup:
   keepFor: ""
 
 # Founds the cluster of a new release from a backup. The values are the options of `millstream backup restore`.
+# It needs backup.url, where the restore is recorded so that it happens only once.
 restore:
   url: ""
   # Name one: empty is the newest backup, so an interrupted restore starts over if a newer one has appeared.

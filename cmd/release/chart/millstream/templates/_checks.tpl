@@ -136,6 +136,8 @@ be looked up. In all other cases the init container fails, which knows where the
   {{- if or $r.id $r.exclude $r.allowPartial $r.local $r.noExpiry }}{{ fail "restore has options, but no restore.url" }}{{ end -}}
 {{- else if include "millstream.earlyImage" . -}}
   {{- fail "restore.url needs an image after 0.3.0" -}}
+{{- else if not .Values.backup.url -}}
+  {{- fail "restore.url needs backup.url: the restore is recorded there, so that the loss of all volumes does not repeat it" -}}
 {{- else if $set -}}
   {{- $before := "" -}}
   {{- range $set.spec.template.spec.initContainers }}{{ if eq .name "restore" }}{{ $before = toJson .args }}{{ end }}{{ end -}}
