@@ -65,8 +65,11 @@ type position struct {
 	Unsearched bool `json:"unsearched,omitempty"` // see inherit.go
 	Inherited  bool `json:"inherited,omitempty"`  // Next is from that search, and the origin has not responded since
 
-	Queue   string `json:"queue,omitempty"`   // of its source
-	Replace bool   `json:"replace,omitempty"` // it has read nothing since it was added, and may replace a source with another Queue
+	// See takeover.go.
+	Stream    string `json:"stream,omitempty"`    // the name of its origin
+	Queue     string `json:"queue,omitempty"`     // of its source
+	Replace   bool   `json:"replace,omitempty"`   // it has read nothing since it was added, and may replace a removed source
+	Succeeded bool   `json:"succeeded,omitempty"` // it is retired, and another source has taken over
 
 	// See holes.go.
 	Loss     uint64        `json:"loss,omitempty"`   // the number of the last one that it has looked at

@@ -175,9 +175,9 @@ func (c *Core) buildFeeds() {
 		if i := slices.IndexFunc(old, func(o *feed) bool { return o.position == f.position }); i >= 0 {
 			f = old[i]
 		} else if !f.Retired.IsZero() {
-			f.Retired, f.Replace, f.savedAt = time.Time{}, true, ps.demandSave(f.position)
+			f.Retired, f.Succeeded, f.Replace, f.savedAt = time.Time{}, false, true, ps.demandSave(f.position)
 		}
-		f.source, f.transforms, f.again = source, nil, retry{}
+		f.source, f.Stream, f.transforms, f.again = source, source.Name, nil, retry{}
 		for _, t := range source.Transforms {
 			if t.Destination != "" {
 				f.transforms = append(f.transforms, t.Compile())
@@ -211,11 +211,7 @@ func (c *Core) ask(f *feed, limit int) {
 		t.Seen.End = max(t.Seen.End, done)
 	}
 	if f.takesOver = false; f.Replace && done == 0 && f.Tally == (Tally{}) {
-		end, expected := c.endOfReplaced(f)
-		t.Tally, f.takesOver = tallyAfter(end), expected
-		if t.Seen == (Reached{}) {
-			t.Seen = c.seenByReplaced(f)
-		}
+		c.askAsSuccessor(f, &t)
 	}
 	if source.StartSequence > 0 {
 		t.From = max(done, record.Offset(source.StartSequence-1))
@@ -297,17 +293,21 @@ func (c *Core) failFeed(f *feed, err error) {
 
 // changeOrigin handles an origin that is found for the first time, or that is another topic than before.
 func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
-	if replaced := !f.Origin.IsZero(); replaced && f.Mirror && max(c.view.End, c.pub.end, c.index.End()) > 0 {
+	copied, replaced := f.Next, !f.Origin.IsZero()
+	if !replaced && f.Replace {
+		copied, replaced = c.endInFormerOrigin(f, origin)
+	}
+	if replaced && f.Mirror && max(c.view.End, c.pub.end, c.index.End()) > 0 {
 		return fault.New(fault.PolicyViolation, "stream %s was deleted and created again, so its sequences are not those of this mirror",
 			f.source.Name).WithHint("delete the mirror and create it again, or remove the setting to keep its messages")
-	} else if replaced && f.Next > 0 {
+	} else if replaced && copied > 0 {
 		c.notify(f.position, "stream %s was deleted and created again. Any messages of the old one after sequence %d were not copied, and "+
-			"the new one is copied from its start", f.source.Name, f.Next)
+			"the new one is copied from its start", f.source.Name, copied)
 	} else if !replaced && f.Mirror && c.index.End() > neverWrittenBefore(c.rules()) {
 		c.notify(f.position, "this mirror has come without its position, and takes stream %s for the one that it has copied up to sequence "+
 			"%d. If that stream was created again since, create the mirror again too", f.source.Name, c.index.End())
 	}
-	isNew := !f.Origin.IsZero() || fault.CodeOf(f.trouble) == fault.UnknownTopicOrPartition // so all its records are expected
+	isNew := replaced || fault.CodeOf(f.trouble) == fault.UnknownTopicOrPartition // so all its records are expected
 	f.Unsearched = f.Origin.IsZero() && !f.Mirror && c.index.End() > neverWrittenBefore(c.rules())
 	f.Origin, f.Next, f.Seen, f.Heard, f.Started, f.Inherited = origin, 0, Reached{}, isNew && f.source.StartTime == nil, false, false
 	f.Tally, f.Loss, f.Earlier = Tally{}, 0, Reached{}
@@ -427,6 +427,7 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed, holes []Hole) {
 	}
 	if f.Replace && c.sourcing.built { // so the sources that it replaces are retired
 		c.compareWithReplaced(f, a)
+		c.succeed(f)
 	}
 	if warned || a.Seen.Term != f.Seen.Term { // nothing is copied past a warning, or from a term, that the next incarnation would not know
 		f.savedAt = c.positions.demandSave(f.position)

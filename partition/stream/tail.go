@@ -58,8 +58,9 @@ type Tally struct {
 	GapsAt  record.Offset `json:"gaps_at,omitempty"`  // from here on; without MarkMs, see tallyAfter
 }
 
-// tallyAfter is the Tally of a new reader that takes over at an offset, and so has missed nothing before it.
-func tallyAfter(end record.Offset) Tally { return Tally{GapsAt: end} }
+// tallyAfter is the Tally of a new reader that takes over at an offset, and so has missed nothing before it. sinceMs is that of the
+// reader that it replaces, or 0.
+func tallyAfter(end record.Offset, sinceMs int64) Tally { return Tally{GapsAt: end, SinceMs: sinceMs} }
 
 // afterLostEnd is the Tally of a reader that has gone back to where the log has lost its end. It asks its queue to go back too, which
 // cannot tell the new records from those that it has passed. The request is the complement of the checksum; the response lacks it.
@@ -162,8 +163,9 @@ type tail struct {
 
 func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	t := &tail{Tail: q, req: w.Req, next: max(q.From, 0), owed: max(neverWrittenBefore(c.rules()), c.settings.FirstCopied)}
-	if q.Tally == tallyAfter(q.Tally.GapsAt) {
-		t.owed, t.Tally = max(t.owed, q.Tally.GapsAt), Tally{}
+	isFirst := q.Tally == tallyAfter(q.Tally.GapsAt, q.Tally.SinceMs)
+	if isFirst {
+		t.owed, t.Tally.GapsAt = max(t.owed, q.Tally.GapsAt), 0
 	}
 	if q.Queue != "" {
 		err = c.tailQueue(t)
@@ -175,7 +177,7 @@ func (c *Core) onTail(w *waiter, q Tail) (err error) {
 	if err != nil {
 		return err
 	}
-	if t.slot != nil && q.Tally == tallyAfter(q.Tally.GapsAt) && q.Tally.GapsAt > 0 {
+	if t.slot != nil && isFirst && q.Tally.GapsAt > 0 {
 		t.owed = max(t.owed, t.slot.q.Floor().Next) // compareWithReplaced reports what lies between, from Tailed.Began
 	}
 	c.beginDeletions()
@@ -297,7 +299,7 @@ func (c *Core) missTombstones(t *tail) {
 	tally, end, now, keptMs := &t.Tally, c.index.End(), c.wall.UnixMilli(), c.settings.TombstonesFor.Milliseconds()
 	isLate := func() bool { return now-tally.SinceMs > keptMs }
 	if t.next >= tally.Mark && (now-tally.MarkMs >= keptMs/8 || isLate()) || tally.MarkMs == 0 {
-		tally.SinceMs, tally.MarkMs, tally.Mark = cmp.Or(tally.MarkMs, now), now, end
+		tally.SinceMs, tally.MarkMs, tally.Mark = cmp.Or(tally.MarkMs, tally.SinceMs, now), now, end
 	}
 	if !isLate() {
 		tally.Gaps, tally.GapsAt = 0, 0

@@ -1,42 +1,115 @@
 package stream
 
-// A source that gets another queue is a new feed, which begins where that queue does. Until its first response it answers for the
-// positions that it replaces: it asks whether the origin still has what they have read, and reports a gap or an overlap with them.
+// A source that gets another filter, transform or queue is a new feed. As in nats-server, it begins at its start, or where its queue does.
+// Until its first response it answers for the positions that it replaces: it asks whether the origin still has what they have read, and
+// what they had yet to read. If a queue decides where either reads, it also reports a gap or an overlap with them.
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// replaces reports whether a position is that of a removed source that read a feed's origin through another queue.
+// isVacant reports whether a position's source was removed, and no other source of its origin has taken over since.
+func (p *position) isVacant() bool { return !p.Retired.IsZero() && !p.Succeeded }
+
+// replaces reports whether a position is that of a removed source of a feed's origin. One with another queue counts although it has had a
+// successor, since the feed may repeat its copies.
 func (f *feed) replaces(p *position) bool {
-	return !p.Retired.IsZero() && p.Origin == f.Origin && p.Queue != f.Queue
+	return !p.Retired.IsZero() && p.Origin == f.Origin && (p.isVacant() || p.Queue != f.Queue)
 }
 
-// endOfReplaced returns where the sources have ended that a feed replaces, and whether one of them expected the records from there on.
-func (c *Core) endOfReplaced(f *feed) (end record.Offset, expected bool) {
+// legacy is what the positions that a feed replaces leave to it.
+type legacy struct {
+	expected bool          // it is a loss if the origin lacks records from owed on
+	owed     record.Offset // where the slowest vacant one has ended, or else copied
+	copied   record.Offset // where the furthest has ended, of those that have a queue or leave to one
+	sinceMs  int64         // the earliest Tally.SinceMs of the vacant ones
+}
+
+func (c *Core) legacyOf(f *feed) (l legacy) {
+	var vacantEnds []record.Offset
 	for _, p := range c.positions.byID {
-		if f.replaces(p) {
-			end, expected = max(end, p.Next), expected || p.Heard || p.Inherited
+		if !f.replaces(p) {
+			continue
+		}
+		if p.Queue != "" || f.Queue != "" {
+			l.copied = max(l.copied, p.Next)
+		}
+		expected := p.Heard || p.Inherited
+		if l.expected = l.expected || expected; !expected || !p.isVacant() {
+			continue
+		}
+		vacantEnds = append(vacantEnds, p.Next)
+		if since := p.Tally.SinceMs; since != 0 {
+			l.sinceMs = min(cmp.Or(l.sinceMs, since), since)
 		}
 	}
-	return end, expected
+	if l.owed = l.copied; len(vacantEnds) > 0 {
+		l.owed = slices.Min(vacantEnds)
+	}
+	return l
 }
 
-// compareWithReplaced reports if an added source does not begin at endOfReplaced.
-func (c *Core) compareWithReplaced(f *feed, a Tailed) {
-	a.Unread()
-	first := a.Next
-	copied, _ := c.endOfReplaced(f)
-	if f.Replace = false; first < copied {
-		c.notify(f.position, "stream %s is read through another consumer than before, or through none: messages from sequence %d to %d may "+
-			"be copied twice", f.source.Name, sequence(first), copied)
-	} else if copied > 0 && a.Began > copied {
-		c.notify(f.position, "stream %s is read through another consumer than before, or through none: any messages from sequence %d to %d "+
-			"are not copied", f.source.Name, sequence(copied), a.Began)
+// askAsSuccessor lets the first Tail of a feed count what the replaced positions would have missed.
+func (c *Core) askAsSuccessor(f *feed, t *Tail) {
+	l := c.legacyOf(f)
+	if f.source.StartSequence > 0 && l.copied == 0 { // the user has said from where it expects records
+		l.owed = 0
 	}
+	t.Tally, f.takesOver = tallyAfter(l.owed, l.sinceMs), l.expected
+	if t.Seen == (Reached{}) {
+		t.Seen = c.seenByReplaced(f)
+	}
+}
+
+// compareWithReplaced reports if a queue makes an added source begin elsewhere than the replaced ones have ended.
+func (c *Core) compareWithReplaced(f *feed, a Tailed) {
+	const changed = "the source of stream %s has another consumer than before, or none, or other transforms: "
+	a.Unread()
+	switch l := c.legacyOf(f); {
+	case l.copied > 0 && a.Began > l.owed:
+		c.notify(f.position, changed+"any messages from sequence %d to %d are not copied", f.source.Name, sequence(l.owed), a.Began)
+	case a.Next < l.copied:
+		c.notify(f.position, changed+"messages from sequence %d to %d may be copied twice", f.source.Name, sequence(a.Next), l.copied)
+	}
+}
+
+// succeed ends a feed's takeover. It keeps reporting what the vacant positions have missed. They stay vacant until the last added source
+// of their origin has responded, since one source may be replaced by several.
+func (c *Core) succeed(f *feed) {
+	f.Replace = false
 	c.positions.touch(f.position)
+	isLast := !slices.ContainsFunc(c.sourcing.feeds, func(o *feed) bool { return o.Replace && o.Stream == f.Stream })
+	for _, p := range c.positions.byID {
+		if !p.isVacant() || p.Stream != f.Stream && p.Origin != f.Origin {
+			continue
+		}
+		if c.isRecent(p.MissedAt) {
+			if !c.isRecent(f.MissedAt) {
+				f.Missed = 0
+			}
+			if f.Missed += p.Missed; p.MissedAt.After(f.MissedAt) {
+				f.MissedAt = p.MissedAt
+			}
+		}
+		if isLast {
+			p.Succeeded = true
+			c.positions.touch(p)
+		}
+	}
+}
+
+// endInFormerOrigin returns how far the slowest vacant position has come in a deleted stream that had the name of a new feed's origin.
+func (c *Core) endInFormerOrigin(f *feed, origin record.TopicID) (end record.Offset, found bool) {
+	for _, p := range c.positions.byID {
+		isFormer := p.Stream == f.Stream && !p.Origin.IsZero() && p.Origin != origin
+		if p.isVacant() && isFormer && (!found || p.Next < end) {
+			end, found = p.Next, true
+		}
+	}
+	return end, found
 }
 
 // seenByReplaced returns what the furthest of the replaced positions knows the origin's log to have had.

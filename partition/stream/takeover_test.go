@@ -52,3 +52,124 @@ func TestReturnAfterLostEnd(t *testing.T) {
 	s.pass(3 * tailWait)
 	s.reports(t, "2 to 5 may be copied twice")
 }
+
+func withSources(sources ...config.StreamSource) Settings {
+	return settingsOf(&config.Stream{Sources: sources})
+}
+
+var (
+	filteredA = config.StreamSource{Name: "a", Filter: "s.k"}
+	mappedA   = config.StreamSource{Name: "a", Transforms: []config.Mapping{{Source: "s.k", Destination: "s.mapped"}}}
+)
+
+// whileDown changes an origin while its copy does not run, and starts that with other sources.
+func (s *copyingRun) whileDown(change func(origin *world), sources ...config.StreamSource) {
+	s.pass(3 * tailWait)
+	s.end(s.life)
+	s.pass(2 * tailWait)
+	change(s.origins["a"])
+	s.pass(3 * time.Second)
+	s.settings = withSources(sources...)
+	s.restart()
+	s.pass(3 * tailWait)
+}
+
+// removing gives an origin two records, and then has it handle a request.
+func removing(request any) func(*world) {
+	return func(origin *world) {
+		origin.produce("k", false)
+		origin.produce("k", false)
+		origin.run(time.Second, nil)
+		origin.ask(request)
+	}
+}
+
+// Goal: a changed source reports what the origin has removed before its first response, unless that was copied. Method: each kind of
+// change and of removal, after three copied records and two others.
+func TestChangedSourceReportsRemovals(t *testing.T) {
+	limit := func(origin *world) {
+		removing(Describe{})(origin)
+		origin.configure(settingsOf(&config.Stream{MaxRecords: 1}))
+	}
+	for change, c := range map[string]struct {
+		from config.Stream
+		to   []config.StreamSource
+	}{
+		"filter":    {sourceOfA, []config.StreamSource{filteredA}},
+		"transform": {sourceOfA, []config.StreamSource{mappedA}},
+		"split":     {sourceOfA, []config.StreamSource{{Name: "a", Filter: "s.other"}, filteredA}},
+		"mirror":    {mirrorOfA, sourceOfA.Sources},
+	} {
+		for removal, r := range map[string]struct {
+			remove func(*world)
+			report string
+		}{
+			"purge":    {removing(Purge{}), "has removed up to 2 messages"},
+			"deletion": {removing(Remove{Offset: 3}), "has removed up to 1 messages"},
+			"limit":    {limit, "has removed up to 1 messages"},
+			"copied":   {removing(Purge{Before: 3}), ""},
+		} {
+			t.Run(change+" "+removal, func(t *testing.T) {
+				s := caughtUp(c.from)
+				s.whileDown(r.remove, c.to...)
+				s.reports(t, r.report)
+			})
+		}
+	}
+}
+
+// Goal: a source answers for its predecessor once, and a further source takes the origin as it finds it. Method: a change, then copied
+// records are purged, and another source is added.
+func TestAddedSourceReplacesNothing(t *testing.T) {
+	s := caughtUp(sourceOfA)
+	s.configure(withSources(filteredA))
+	s.origins["a"].produce("k", false)
+	s.pass(3 * tailWait)
+	same(t, "records, as the changed source starts anew", len(s.log), 7)
+	s.whileDown(func(origin *world) { origin.ask(Purge{}) }, filteredA, mappedA)
+	s.reports(t, "")
+}
+
+// Goal: a change does not end the report of a loss. Method: a change after a reported purge.
+func TestChangedSourceKeepsReport(t *testing.T) {
+	s := caughtUp(sourceOfA)
+	s.whileDown(removing(Purge{}), sourceOfA.Sources...)
+	s.configure(withSources(filteredA))
+	s.pass(3 * tailWait)
+	s.reports(t, "has removed up to 2 messages")
+}
+
+// Goal: a changed source reports an origin that is no longer what its predecessor has read. Method: it is recreated, or loses its end.
+func TestChangedSourceReportsOtherOrigin(t *testing.T) {
+	s := caughtUp(sourceOfA)
+	s.whileDown(func(*world) { s.ids["a"] = record.TopicID{9} }, filteredA)
+	s.reports(t, "old one after sequence 3 were not copied")
+	s = caughtUp(sourceOfA)
+	s.whileDown(func(*world) { s.endTerm("a", 2) }, filteredA)
+	s.reports(t, "has lost its messages after sequence 1")
+}
+
+// Goal: a source that keeps its consumer and gets a transform reports a purge, and nothing without one. Method: both.
+func TestChangedSourceWithSameConsumer(t *testing.T) {
+	for request, report := range map[any]string{Purge{}: "4 to 5 are not copied", Describe{}: ""} {
+		s := caughtUp(config.Stream{})
+		got[Put](t, s.origins["a"], PutQueue{Name: "q"})
+		s.configure(withSources(config.StreamSource{Name: "a", Queue: "q"}))
+		s.whileDown(removing(request), config.StreamSource{Name: "a", Queue: "q", Transforms: mappedA.Transforms})
+		s.reports(t, report)
+	}
+}
+
+// Goal: a changed source reports the tombstones that its predecessor was too late for. Method: a gap in a compacted origin, while the copy
+// is down for longer than tombstones stay.
+func TestChangedSourceReportsTombstones(t *testing.T) {
+	s := caughtUp(sourceOfA)
+	settings := settingsOf(&config.Stream{MaxPerSubject: 1})
+	settings.Compacted, settings.TombstonesFor = true, time.Minute
+	s.origins["a"].configure(settings)
+	s.whileDown(func(origin *world) {
+		removing(Describe{})(origin)
+		s.pass(2 * time.Minute)
+	}, filteredA)
+	s.reports(t, "has removed up to")
+}

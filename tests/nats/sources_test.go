@@ -220,6 +220,9 @@ func sourcesAreUpdated(c clients) {
 	s.Sources = []*source{first, second}
 	c.ok(c.update(s))
 	c.holds(s.Name, "1 updated.a", "2 second.a", "3 second.b", "4 updated.b")
+	first.FilterSubject = "updated.b" // it starts anew
+	c.ok(c.update(s))
+	c.holds(s.Name, "1 updated.a", "2 second.a", "3 second.b", "4 updated.b", "5 updated.b")
 }
 
 func fullStreamWaits(c clients) {
