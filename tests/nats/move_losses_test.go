@@ -37,8 +37,8 @@ func TestMoveExhausted(t *testing.T) {
 	}
 }
 
-// Goal: deletions are copied before the promotion also if the source does not list them. Method: a subject whose messages replace each
-// other a million times, behind one that stays.
+// Goal: deletions are copied before the promotion, and reported after it, also if the source does not list them; so is an erasure here.
+// Method: a subject whose messages replace each other a million times, behind one that stays.
 func TestMoveWithManyGaps(t *testing.T) {
 	m := newMove(t, 1)
 	s := m.there.newStream(jetstream.StreamConfig{Name: "s", Storage: jetstream.MemoryStorage, MaxMsgsPerSubject: 1})
@@ -54,8 +54,13 @@ func TestMoveWithManyGaps(t *testing.T) {
 	m.awaitCopy("s")
 	m.there.ok(s.DeleteMsg(t.Context(), deleted))
 	m.here.until("the deletion is copied", func() bool { return m.here.state(m.here.named("s")).Msgs == 3 })
+	m.here.ok(m.here.named("s").SecureDeleteMsg(t.Context(), deleted+1))
+	m.awaitStatus("the copy lacks messages")
+	m.there.ok(s.DeleteMsg(t.Context(), deleted+1))
 	m.says(0, "mirror promote old")
 	m.here.sameAs(m.there, "s")
+	m.there.ok(s.DeleteMsg(t.Context(), deleted-1))
+	m.awaitStatus(fmt.Sprint("still here, the first at sequence ", deleted-1))
 }
 
 // Goal: a gap of any length is copied, backed up and restored. Method: a purge that moves the source's sequences far beyond the copy.

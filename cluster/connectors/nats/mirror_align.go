@@ -137,8 +137,8 @@ func (c *streamCopy) alignAll(ctx context.Context) (complete bool, lacks, _ erro
 		}
 		left, err := c.unexplained(ctx, offsets, 1)
 		if len(left) > 0 {
-			lacks = stopped("the copy lacks the message with sequence %d, and perhaps others; to copy it anew, run `millstream topic delete %s`",
-				left[0]+1, c.topic.Name)
+			lacks = stopped("the copy lacks the message with sequence %d, and perhaps others; if it was erased here on purpose, delete it "+
+				"at the source too, or else run `millstream topic delete %s` to copy the stream anew", left[0]+1, c.topic.Name)
 		}
 		return err
 	})

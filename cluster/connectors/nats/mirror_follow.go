@@ -60,8 +60,10 @@ type follower struct {
 	promoted   bool
 
 	refreshAt, alignAt time.Time
-	takenAt            time.Time     // of the next search by warnOfTaken
-	taken              error         // what the last has found
+	lacksAt            time.Time     // of the next search by warnOfLacks
+	lacks              error         // what the last has found
+	onlyHere           []string      // what the last search by watchRemovals has found
+	clean              extent        // see laterRemovals
 	shortSince         time.Time     // of a source that ends before the copy
 	trimmed            record.Offset // the log start, as far as this attempt has moved it
 	removed            int64         // how many messages the source had removed when this attempt last aligned
@@ -145,6 +147,7 @@ func (f *follower) step(ctx context.Context) (progressed bool, err error) {
 		f.checkpoint, _ = mirror.StoredCheckpoint(f.site.stored, t.Partition(0))
 		f.audit = storedAudit(f.site.stored, t)
 		f.refreshAt, f.trimmed, f.removed, f.readTo, f.completeAt, f.measured = time.Time{}, 0, 0, 0, time.Time{}, measure{}
+		f.lacksAt, f.lacks = time.Time{}, nil
 	}
 	if f.checkpoint.Stop != (mirror.Stop{}) {
 		return false, stop(f.checkpoint.Stop)
@@ -383,7 +386,7 @@ func (f *follower) refresh(ctx context.Context) error {
 	unaligned := f.alignIfDue(ctx)
 	r, err := f.consumers.copyAll(ctx)
 	s.warnings, s.consumers, s.settled = slices.Concat(r.failures, r.warnings), len(r.copied), true
-	if err = errors.Join(err, unaligned, f.warnOfTaken(ctx), f.auditDrops(ctx)); err != nil {
+	if err = errors.Join(err, unaligned, f.warnOfLacks(ctx), f.auditDrops(ctx)); err != nil {
 		s.warnings = append(s.warnings, fmt.Sprintf("the consumers or deletions of stream %s are not up to date: %v", f.name, err))
 		c.proven = record.TopicID{}
 	}
@@ -412,9 +415,9 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	if began.Before(f.alignAt) {
 		return nil
 	}
-	// Equal counts prove nothing where a consumer here can have taken as many messages as the source has purged.
+	// Equal counts prove nothing once the source has removed messages: as many may have been erased or acknowledged here.
 	removed := int64(c.original.end()) - int64(c.original.State.Msgs)
-	unchanged := c.original.first() <= f.trimmed && (removed == f.removed || !c.original.removesAcknowledged())
+	unchanged := c.original.first() <= f.trimmed && removed == f.removed
 	if more, err := f.hasMore(ctx); err != nil || !more && unchanged {
 		return err
 	}
@@ -440,22 +443,29 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	return err
 }
 
-// warnOfTaken finds messages that a consumer here has taken from a work queue, also if that consumer is gone.
-func (f *follower) warnOfTaken(ctx context.Context) error {
+// warnOfLacks finds messages that only the original has. A copy rejects purges and deletions, but not an erasure, nor a consumer that takes
+// from a work queue.
+func (f *follower) warnOfLacks(ctx context.Context) error {
 	c := f.copy
-	if c.original.config.Retention != jsapi.WorkQueuePolicy || c.original.State.NumDeleted > maxListedDeletions {
-		return nil
-	}
 	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
 	if err != nil || count+int64(c.original.end()-c.end) >= int64(c.original.State.Msgs) {
 		return err
 	}
-	if began := f.task.Now(); !began.Before(f.takenAt) {
-		_, f.taken, err = c.alignAll(ctx)
-		f.takenAt = began.Add(alignShare * f.task.Now().Sub(began))
+	mayExpire := c.original.config.MaxAge > 0 || c.original.config.AllowMsgTTL // then the counts differ as a matter of course
+	switch began := f.task.Now(); {
+	case c.original.State.NumDeleted > maxListedDeletions && !mayExpire: // a search would read the whole stream
+		f.lacks = fmt.Errorf("the copy lacks messages, which `millstream mirror verify %s %s` names; delete them at the source too, or run "+
+			"`millstream topic delete %[2]s` to copy the stream anew", f.task.Connector, f.name)
+	case c.original.State.NumDeleted <= maxListedDeletions && !began.Before(f.lacksAt):
+		var complete bool
+		var lacks error
+		if complete, lacks, err = c.alignAll(ctx); complete && err == nil {
+			f.lacks = lacks
+		}
+		f.lacksAt = began.Add(alignShare * f.task.Now().Sub(began))
 	}
-	if f.taken != nil {
-		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: %v", f.name, f.taken))
+	if f.lacks != nil {
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: %v", f.name, f.lacks))
 	}
 	return err
 }
@@ -471,7 +481,7 @@ func (f *follower) hasMore(ctx context.Context) (bool, error) {
 	return more, err
 }
 
-// watch looks for messages beyond the cut.
+// watch looks for messages beyond the cut, and for removals before it.
 func (f *follower) watch(ctx context.Context, t mirror.Topic) (err error) {
 	if !f.promoted {
 		if err := f.store(ctx, connect.Position{Where: promotedMark + f.name}); err != nil {
@@ -479,8 +489,10 @@ func (f *follower) watch(ctx context.Context, t mirror.Topic) (err error) {
 		}
 	}
 	f.promoted, f.now = true, standing{TopicProgress: mirror.TopicProgress{State: mirror.StatePromoted}, settled: true, looked: f.task.Now()}
-	f.now.BeyondCut, f.now.warnings, err = f.site.beyondCut(ctx, t)
-	return err
+	if f.now.BeyondCut, f.now.warnings, err = f.site.beyondCut(ctx, t); err != nil {
+		return err
+	}
+	return f.watchRemovals(ctx, t)
 }
 
 // beyondCut counts the sequences that the original of a promoted topic has got since.

@@ -1,10 +1,11 @@
 package nats
 
-// A promotion has three steps, and changes nothing that a task would not change before the last:
+// A promotion has four steps, and changes nothing that a task would not change before the third:
 //
 //  1. Wait until every copy has caught up, and the source has stood still for a second.
 //  2. Copy settings and consumers once more, remove what the source has removed, and check that nothing else is lacking.
 //  3. If the source has still not moved, promote each topic at the end that was compared. Otherwise go back to 1.
+//  4. Name what the source has removed since the comparison; see mirror_removals.go.
 
 import (
 	"cmp"
@@ -39,6 +40,7 @@ var promotionBackoff = backoff.Policy{Min: 50 * time.Millisecond, Max: 500 * tim
 type candidate struct {
 	*streamCopy
 	stillSince time.Time
+	compared   extent // of the original, before its removals were copied
 	warnings   []string
 }
 
@@ -84,6 +86,9 @@ func (m *mirrorTask) Promote(ctx context.Context, stored connect.Resume, r mirro
 			promoted.Cut, promoted.Forced = []int64{int64(is.Promotion.Cut[0])}, is.Promotion.Forced
 		}
 		done.Topics = append(done.Topics, promoted)
+	}
+	if !r.Force {
+		done.Warnings = append(done.Warnings, m.removedSinceComparison(ctx, candidates)...)
 	}
 	return done, nil
 }
@@ -209,7 +214,7 @@ func (c *candidate) checkStill(ctx context.Context) error {
 
 // finish is the second step. It carries out what it can, and returns all that is wrong.
 func (c *candidate) finish(ctx context.Context) error {
-	compared := c.end
+	c.compared = c.original.extent()
 	ofSettings := c.copySettings(ctx)
 	// The consumers come before the removals: a message that is acknowledged in between is then removed, and not delivered again.
 	r, ofConsumers := c.consumerCopies(func(context.Context, ...connect.Position) error { return nil }).copyAll(ctx)
@@ -224,7 +229,7 @@ func (c *candidate) finish(ctx context.Context) error {
 	switch {
 	case ofRemovals != nil:
 	case !complete:
-		ofRemovals = fmt.Errorf("it has messages after sequence %d at the source, so its deletions are not compared", compared)
+		ofRemovals = fmt.Errorf("it has messages after sequence %d at the source, so its deletions are not compared", c.end)
 	default:
 		ofRemovals = lacks
 	}

@@ -275,7 +275,15 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) (warni
 	if err != nil {
 		return nil, err
 	}
-	warnings, err = m.site.lookBeyondCuts(ctx, m.site.topics())
+	topics := m.site.topics()
+	warnings, err = m.site.lookBeyondCuts(ctx, topics)
+	for _, t := range topics {
+		if !t.Mirrored() && err == nil {
+			var removed []string
+			removed, err = m.laterRemovals(ctx, t, new(extent))
+			warnings = append(warnings, removed...)
+		}
+	}
 	return append(warnings, m.site.unwatched()...), err
 }
 
