@@ -66,6 +66,7 @@ type Spans struct {
 	Known   []state.Span
 	Dirt    state.Dirt
 	From    record.Offset
+	First   uint64 // of the log, for segment.SeekFirst
 }
 
 // Compact asks for the log to be compacted: learn the newest offset of each key from the entries behind

@@ -178,7 +178,7 @@ func (r *Replica) askSpans() {
 		return
 	}
 	r.trim.asked, r.trim.lookAt = true, time.Time{}
-	r.eff.Spans = &Spans{From: r.keepFrom()}
+	r.eff.Spans = &Spans{From: r.keepFrom(), First: r.tail.First}
 	if r.measures() {
 		r.measuring()
 		r.eff.Spans.Measure, r.eff.Spans.Known, r.eff.Spans.Dirt = true, r.trim.spans, r.clean.dirt

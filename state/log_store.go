@@ -99,7 +99,8 @@ type LogStore interface {
 	Entries(r record.ReplicaID, lo, hi uint64, maxBytes int, dst []Entry) ([]Entry, error)
 
 	// Seek returns the index of the entry that holds offset o: the first with Last ≥ o, or First where a run
-	// that begins below it does. Where o is behind the log it returns Last+1.
+	// that begins below it does. Where o is behind the log it returns Last+1. For a reader that goes on where it
+	// stopped, it may return an entry without offsets just before that one.
 	Seek(r record.ReplicaID, o record.Offset) (index uint64, err error)
 
 	// SeekTime returns the index of the first entry with MaxTimestampMs ≥ ms, or Last+1. Records before it

@@ -489,7 +489,7 @@ func (s *shell) measure(c actors.Context, m partition.Spans) {
 	store, id, by := s.p.Store, s.p.Config.ID, s.by
 	c.Go(func() any {
 		got := partition.Measured{By: by, From: m.From}
-		if got.Index, got.Err = store.Seek(id, m.From); got.Err == nil && m.Measure {
+		if got.Index, got.Err = segment.SeekFirst(store, id, m.First, m.From); got.Err == nil && m.Measure {
 			got.Spans, got.Err = store.Spans(id, m.Known)
 		}
 		if w, ok := store.(state.Weigher); ok && m.Measure {

@@ -42,6 +42,15 @@ func TestTieredSeeds(t *testing.T) {
 	}
 }
 
+// Goal: a replica that joins behind a log start gets the leader's epochs. Method: a seed in which the leader trims its log to where a
+// reader has stopped, which is just before the empty entry of a term.
+func TestTrimWhereReaderStopped(t *testing.T) {
+	h, _ := play(t, tieredOptions(40475809))
+	for _, f := range h.Check() {
+		t.Error(f)
+	}
+}
+
 // Goal: a tiered run can be replayed. Method: the same seed twice.
 func TestTieredSeedsRepeat(t *testing.T) {
 	_, first := play(t, tieredOptions(5))

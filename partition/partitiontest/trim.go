@@ -77,7 +77,7 @@ func (h *host) measure(m partition.Spans) {
 		if h.c.o.Break == CutBeforeErasing && h.view != nil {
 			m.From = h.view.LogStart
 		}
-		if got.Index, got.Err = h.store.Seek(h.id, m.From); got.Err == nil && m.Measure {
+		if got.Index, got.Err = segment.SeekFirst(h.store, h.id, m.First, m.From); got.Err == nil && m.Measure {
 			got.Spans, got.Err = h.store.Spans(h.id, m.Known)
 		}
 		h.meets(got.Err)
