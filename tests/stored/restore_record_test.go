@@ -22,8 +22,8 @@ func TestStoredRestoreRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 		for id, want := range map[string]bool{"": true, "20261231-055531-287029e6": true, "20261231-055531-00000000": false} {
-			if url, err := archive.RestoreRecord(t.Context(), store, id); err != nil || (url != "") != want {
-				t.Errorf("backup %q, key file %q: %q, %v", id, keyFile, url, err)
+			if urls, err := archive.RestoreRecords(t.Context(), store, id); err != nil || (urls[id] != "") != want {
+				t.Errorf("backup %q, key file %q: %q, %v", id, keyFile, urls, err)
 			}
 		}
 		if err := store.Close(); err != nil {

@@ -13,11 +13,11 @@ package cli
 // interrupted one can be repeated on any volume, and before the command succeeds, so that no node takes writes without the record.
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,7 +35,7 @@ import (
 
 const (
 	receiptName  = "restored.txt"
-	recordedName = "restore-recorded.txt" // names the request and the backup.url that has its record
+	recordedName = "restore-recorded.txt" // names the backup.url that has the records of the receipt's restore
 	joinsReport  = "nothing is restored here: this node gets its data from the cluster that it joins\n"
 )
 
@@ -53,6 +53,7 @@ func (s *shell) restoreIfNew(c *urfave.Context, source backup.Source) error {
 		return fmt.Sprintf("%q --id=%q --exclude=%q --local=%t --no-expiry=%t", url, id, c.StringSlice("exclude"), source.Local, source.NoExpiry)
 	}
 	receipt := filepath.Join(c.String("data"), receiptName)
+	recorded := filepath.Join(c.String("data"), recordedName)
 	keep := func(report string) error { return replaceFile(receipt, []byte(request(source.ID)+"\n"+report)) }
 
 	all, err := s.loadSettings(c) // as server does, so that it asks the same nodes with the same secret
@@ -70,17 +71,21 @@ func (s *shell) restoreIfNew(c *urfave.Context, source backup.Source) error {
 		if err := s.repeatReport(receipt, source.ID, request); err != nil {
 			return err
 		}
-		return s.recordRestore(ctx, c, source.ID, config.backup.URL)
+		return s.recordRestore(ctx, c, config.backup.URL)
 	case err != nil:
 		return backupFailed(c, notRestored, err)
 	case founds:
 		if err := s.checkFirstRestore(ctx, c, source.ID, config.backup.URL); err != nil {
 			return err
 		}
+		// What an earlier node has left here says nothing about this restore. It goes first, in case the command is interrupted.
+		if err := os.Remove(recorded); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 		if err := s.restoreNode(c, source, keep); err != nil {
 			return err
 		}
-		return s.recordRestore(ctx, c, source.ID, config.backup.URL)
+		return s.recordRestore(ctx, c, config.backup.URL)
 	}
 	fmt.Fprint(s.Stdout, joinsReport)
 	if err := os.MkdirAll(c.String("data"), 0o700); err != nil {
@@ -90,20 +95,40 @@ func (s *shell) restoreIfNew(c *urfave.Context, source backup.Source) error {
 		return err
 	}
 	// The running nodes have written the record, so a node can be replaced while the store is down.
-	return replaceFile(filepath.Join(c.String("data"), recordedName), recordedText(source.ID, config.backup.URL))
+	return replaceFile(recorded, []byte(config.backup.URL))
 }
 
-func recordedText(id, ownURL string) []byte { return fmt.Appendf(nil, "%q --id=%q\n", ownURL, id) }
+// receiptIDs returns the id that a receipt's request had, which may be empty, and that of the restored backup, if the node knows it.
+func receiptIDs(receipt string) ([]string, error) {
+	text, err := os.ReadFile(receipt)
+	if err != nil {
+		return nil, err
+	}
+	request, report, _ := strings.Cut(string(text), "\n")
+	var url, requested string
+	if _, err := fmt.Sscanf(request, "%q --id=%q", &url, &requested); err != nil {
+		return nil, fmt.Errorf("%s names no request: %w", receipt, err)
+	}
+	headline, _, _ := strings.Cut(report, "\n")
+	if _, restored, known := strings.Cut(headline, fromBackup); known && restored != requested {
+		return []string{requested, restored}, nil
+	}
+	return []string{requested}, nil
+}
 
-// recordRestore makes sure that ownURL, the node's location for backups, has the record of the request. It needs the store only the first
-// time, and when the id or the location has changed.
-func (s *shell) recordRestore(ctx context.Context, c *urfave.Context, id, ownURL string) error {
+// recordRestore makes sure that ownURL, the node's location for backups, has the records of the restore in the node's receipt. It needs
+// the store only the first time, and when the location has changed.
+func (s *shell) recordRestore(ctx context.Context, c *urfave.Context, ownURL string) error {
 	if ownURL == "" { // then checkFirstRestore allows no restore
 		return nil
 	}
 	recorded := filepath.Join(c.String("data"), recordedName)
-	if text, err := os.ReadFile(recorded); err == nil && bytes.Equal(text, recordedText(id, ownURL)) {
+	if text, err := os.ReadFile(recorded); err == nil && string(text) == ownURL {
 		return nil
+	}
+	ids, err := receiptIDs(filepath.Join(c.String("data"), receiptName))
+	if err != nil {
+		return err
 	}
 	opener, _, err := s.restoreOpener(c)
 	if err != nil {
@@ -112,14 +137,16 @@ func (s *shell) recordRestore(ctx context.Context, c *urfave.Context, id, ownURL
 	own, err := opener.Open(ownURL)
 	if err == nil {
 		defer func() { _ = own.Close() }() // it only releases connections
-		err = archive.RecordRestore(ctx, own, id)
+		err = archive.RecordRestore(ctx, own, ids...)
 	}
 	if err != nil {
-		return fail(exitOf(err), "the restore is complete, but not recorded, so the loss of all volumes would repeat it").because("%v", err).
+		return fail(exitOf(err), "the restore is complete, but not recorded at the node's present "+backupURLKey).
+			because("a node writes there before its first start and after that setting has changed, so that the loss of all volumes "+
+				"does not repeat the restore: %v", err).
 			hint("let the node write to its %s or give it another, and run this again, which keeps the data; or start the node without "+
-				"this command (in Helm: remove the values under restore)", backupURLKey)
+				"this command and its guard (in Helm: remove the values under restore)", backupURLKey)
 	}
-	return replaceFile(recorded, recordedText(id, ownURL))
+	return replaceFile(recorded, []byte(ownURL))
 }
 
 // restoreOpener opens locations with the command's keys and S3 options. from is the location of the backup.
@@ -170,18 +197,29 @@ func (s *shell) checkFirstRestore(ctx context.Context, c *urfave.Context, id, ow
 			hint("if that cluster was a rehearsal, or to go back on purpose, give the nodes another %s; to continue it, restore %s with --id %s "+
 				"(in Helm: restore.url and restore.id)", backupURLKey, own.URL(""), later.ID)
 	}
-	record, err := archive.RestoreRecord(ctx, own, id)
+	records, err := archive.RestoreRecords(ctx, own, id, wanted.ID)
 	if err != nil {
 		return backupFailed(c, unread, err)
 	}
-	if record == "" {
+	if len(records) == 0 {
 		return nil
 	}
+	return refuseRecorded(wanted, records)
+}
+
+// refuseRecorded explains the records that forbid a restore. Without one of the wanted backup, only a request for the newest is repeated.
+func refuseRecorded(wanted *archive.Manifest, records map[string]string) error {
+	what := "this restore"
+	remedy := fmt.Sprintf("to restore once more, give the nodes another %s, or delete what is named above unless the bucket is locked; "+
+		"for another backup, name it with --id", backupURLKey)
+	if records[wanted.ID] == "" {
+		what = "a restore without --id"
+		remedy = "the newest backup has no such record: to restore it, name it with --id " + wanted.ID
+	}
 	return fail(exitConflict, notRestored).
-		because("this restore was done before, as %s records, and backup %s, as of %s, may lack what that cluster has written",
-			record, wanted.ID, wanted.Time.Format(time.RFC3339)).
-		hint("bring back that cluster's volumes if you can; to restore once more, delete that object, or give the nodes another %s; "+
-			"for another backup, name it with --id (in Helm: restore.id)", backupURLKey)
+		because("%s was done before, as recorded in %s, and backup %s, as of %s, may lack what that cluster has written",
+			what, strings.Join(slices.Sorted(maps.Values(records)), " and "), wanted.ID, wanted.Time.Format(time.RFC3339)).
+		hint("bring back that cluster's volumes if you can; %s (in Helm: restore.id)", remedy)
 }
 
 // repeatReport prints the report of a receipt, and fails unless there is one for the request with this id.

@@ -207,37 +207,43 @@ func TestRestoreIfNewAfterLostVolume(t *testing.T) {
 	}
 }
 
-// Goal: a restored node that loses its directory before any backup of its own does not restore again, and both remedies work, once.
-// Method: restore into empty directories, by id and the newest; with the original's location and with another.
+// Goal: a restored node that loses its directory before any backup of its own does not restore again, with or without the id, and the
+// remedies work, once. Method: restore into empty directories; with the original's location and with another.
 func TestRestoreIfNewHappensOnce(t *testing.T) {
 	location := t.TempDir()
 	original := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Backup: backup.Config{URL: location}})
-	made, err := original.Backup(t.Context(), backup.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for id, name := range map[string]string{made.ID: made.ID, "": "newest"} {
-		restore := func(url string) outcome {
-			env := []string{"MILLSTREAM_BACKUP_URL=" + url}
-			return commandLine(t, "", env, "backup", "restore", location, "--if-new", "--id="+id, "--data", t.TempDir())
+	backUp := func() string {
+		made, err := original.Backup(t.Context(), backup.Options{})
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, own := range []string{location, filepath.Join(t.TempDir(), "not-yet")} {
-			record := filepath.Join(own, "restores", name)
-			restore(own).must(t, exitOK)
-			if _, err := original.Backup(t.Context(), backup.Options{}); err != nil { // the newest is another one now
-				t.Fatal(err)
-			}
-			commandLine(t, "", nil, "backup", "prune", location, "--keep", "100", "--delete-unexplained").must(t, exitOK)
-			restore(own).must(t, exitConflict).says(t, "done before", record, "delete that object", "another backup.url")
-			restore(t.TempDir()).must(t, exitOK)
-			if err := os.Remove(record); err != nil {
-				t.Fatal(err)
-			}
-			restore(own).must(t, exitOK)
-			restore(own).must(t, exitConflict)
-		}
-		restore("").must(t, exitUsage).says(t, "MILLSTREAM_BACKUP_URL")
+		return made.ID
 	}
+	restore := func(id, url string) outcome {
+		env := []string{"MILLSTREAM_BACKUP_URL=" + url}
+		return commandLine(t, "", env, "backup", "restore", location, "--if-new", "--id="+id, "--data", t.TempDir())
+	}
+	for _, own := range []string{location, filepath.Join(t.TempDir(), "not-yet")} {
+		id, records := backUp(), filepath.Join(own, "restores")
+		record := filepath.Join(records, id)
+		restore(id, own).must(t, exitOK)
+		commandLine(t, "", nil, "backup", "prune", location, "--keep", "100", "--delete-unexplained").must(t, exitOK)
+		for _, again := range []string{id, ""} {
+			restore(again, own).must(t, exitConflict).says(t, "this restore was done before", record, "delete", "another backup.url")
+			restore(again, t.TempDir()).must(t, exitOK)
+		}
+		if err := os.Remove(record); err != nil {
+			t.Fatal(err)
+		}
+		restore("", own).must(t, exitOK)
+		restore(id, own).must(t, exitConflict).says(t, record)
+		restore("", own).must(t, exitConflict).says(t, record, filepath.Join(records, "newest"))
+
+		newer := backUp()
+		restore("", own).must(t, exitConflict).says(t, "a restore without --id was done before", "name it with --id "+newer)
+		restore(newer, own).must(t, exitOK)
+	}
+	restore("", "").must(t, exitUsage).says(t, "MILLSTREAM_BACKUP_URL")
 }
 
 // Goal: no node starts before its restore is recorded, a failed restore leaves no record, and the record follows backup.url. Later starts
@@ -266,6 +272,7 @@ func TestRestoreIfNewRecordsBeforeTheStart(t *testing.T) {
 
 	records := filepath.Join(own, "restores")
 	check(os.Symlink(filepath.Join("no", "where"), records))
+	check(os.WriteFile(filepath.Join(data, recordedName), []byte(own), 0o600)) // an earlier node has left it
 	for range 2 {
 		restore(data, own).must(t, exitFailure).says(t, "complete, but not recorded", "keeps the data")
 	}
@@ -277,6 +284,34 @@ func TestRestoreIfNewRecordsBeforeTheStart(t *testing.T) {
 	check(os.RemoveAll(moved))
 	check(os.WriteFile(moved, nil, 0o600))
 	restore(data, moved).must(t, exitOK)
+	restore(data, filepath.Join(moved, "below")).must(t, exitFailure).says(t, "present backup.url", "setting has changed")
+}
+
+// Goal: a node that has joined records the request of its receipt, and no id that it gets later. Method: a node's directory with such a
+// receipt, and a new backup.url.
+func TestJoinedNodeRecordsItsReceipt(t *testing.T) {
+	location, own, data := t.TempDir(), t.TempDir(), t.TempDir()
+	m := clustertest.Start(t, cluster.Config{DataDir: t.TempDir(), Backup: backup.Config{URL: location}})
+	if _, err := m.Backup(t.Context(), backup.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	restore := func(id, url string) outcome {
+		return commandLine(t, "", []string{"MILLSTREAM_BACKUP_URL=" + url}, "backup", "restore", location, "--if-new", "--id="+id, "--data", data)
+	}
+	restore("", t.TempDir()).must(t, exitOK)
+	receipt := filepath.Join(data, receiptName)
+	text, err := os.ReadFile(receipt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request, _, _ := strings.Cut(string(text), "\n")
+	if err := replaceFile(receipt, []byte(request+"\n"+joinsReport)); err != nil {
+		t.Fatal(err)
+	}
+	restore("never-restored", own).must(t, exitOK)
+	if records, err := os.ReadDir(filepath.Join(own, "restores")); err != nil || len(records) != 1 || records[0].Name() != "newest" {
+		t.Errorf("records: %v, %v", records, err)
+	}
 }
 
 // Goal: a node that has joined a restored cluster starts when the request gets the backup's id. Method: its receipt.

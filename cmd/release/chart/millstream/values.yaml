@@ -123,7 +123,8 @@ backup:
   keepFor: ""
 
 # Founds the cluster of a new release from a backup. The values are the options of `millstream backup restore`.
-# It needs backup.url, where the restore is recorded so that it happens only once.
+# It needs backup.url, where the restore is recorded so that it happens only once. Each pod writes to a changed one before it starts.
+# Keep these values afterwards: without them, the loss of all volumes starts an empty cluster.
 restore:
   url: ""
   # Name one: empty is the newest backup, so an interrupted restore starts over if a newer one has appeared.
