@@ -19,6 +19,8 @@ func SeekFirst(store state.LogStore, id record.ReplicaID, first uint64, o record
 		switch entries, err := store.Entries(id, index, index+1, 1, nil); {
 		case errors.Is(err, fault.OffsetOutOfRange): // behind the log
 			return index, nil
+		case errors.Is(err, fault.CorruptRecord): // damage must not stop retention, which removes it in the end
+			return index, nil
 		case err != nil, entries[0].Last >= o:
 			return index, err
 		default:
