@@ -38,8 +38,8 @@ var (
 	wholeRow       = regexp.MustCompile(`\bvalue(?:\??\.(before|after))?\s*(?:$|[,)|;}\]]|\[\s*[^'"\s])`)
 	takesWholeRows = regexp.MustCompile(`\b(toJSON|string|values|toPairs)\(|\bget\([^'"]*\)|\b(value|before|after)\[\s*[^'"\s]`)
 
-	// decodesIndirectly matches a call in a pipe, in a predicate, or of a variable, whose field is unknown.
-	decodesIndirectly = regexp.MustCompile(`fromBase64\(\s*(?:\)|#|\w+\s*(?:\)|\?\?))`)
+	// indirectDecoding matches a call in a pipe, in a predicate, or of a variable.
+	indirectDecoding = regexp.MustCompile(`fromBase64\(\s*(?:\)|#|\w+\s*(?:\)|\?\?))`)
 )
 
 // mentionsOf takes the settings of Expr.
@@ -51,7 +51,6 @@ func mentionsOf(c connect.Config) (all []mention) {
 			continue
 		}
 		m, end := mention{key: key, readsNotes: strings.Contains(source, change.HeaderExact)}, -1
-		decodes := decodesIndirectly.MatchString(source)
 		if takesWholeRows.MatchString(source) {
 			for _, row := range wholeRow.FindAllStringSubmatch(source, -1) {
 				all = append(all, mention{key: key, name: anyField, parent: row[1], readsNotes: m.readsNotes})
@@ -68,11 +67,17 @@ func mentionsOf(c connect.Config) (all []mention) {
 				m.parent = ""
 			}
 			m.name, end = source[max(at[2], at[4], at[6], at[8]):max(at[3], at[5], at[7], at[9])], at[1]
-			m.takesAnyEncoding = decodes || isInCall(source, at[0], "fromBase64") || isComparedAsIs(source[:at[0]], m.name, source[end:])
+			m.takesAnyEncoding = isDecoded(source, end) || isComparedAsIs(source[:at[0]], m.name, source[end:])
 			all = append(all, m)
 		}
 	}
 	return all
+}
+
+// isDecoded reports whether the field that ends at source[at] is inside a call of fromBase64, or is the last one before an indirect call.
+func isDecoded(source string, at int) bool {
+	untilNextField := recordReference.Split(source[at:], 2)[0]
+	return isInCall(source, at, "fromBase64") || indirectDecoding.MatchString(untilNextField)
 }
 
 var (

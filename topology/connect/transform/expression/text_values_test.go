@@ -58,6 +58,7 @@ func TestBytesOfPlainJSON(t *testing.T) {
 	for _, source := range []string{
 		"value.b == 'abc'", "toBase64(value.b)", "len(value['b'])", "get(value, 'b') == 'abc'", "'abc' in value.list",
 		"fromBase64(value.t) == value.b", "get(value.list, 0) == 'abc'", "value.t != nil && value.b == value.t",
+		"any(value.list, fromBase64(#) == 'abc') && value.b == 'abc'", "value.b == 'abc' || any(value.list, fromBase64(#) == 'x')",
 	} {
 		if _, warnings := run(source, inSink); !strings.Contains(warnings, "the base64 of the bytes") {
 			t.Errorf("%s: %q", source, warnings)
