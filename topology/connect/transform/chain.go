@@ -37,6 +37,7 @@ type link struct {
 
 	dropsByName bool      // see DroppedByName
 	mentions    []mention // of Expr
+	hidden      []*Field  // see hiddenFieldsOf
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -96,6 +97,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			c.dropper = l
 			return false, nil
 		}
+		l.warnOfMissedColumns(value)
 		columns.follow(was, r.Value, l)
 		keys.follow(l, &before, key, value, r)
 	}
@@ -190,7 +192,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 		if side := maskedSide(kind.Name); side != nil && !masksEverything(c) {
 			l.masked = side
 		}
-		l.role = maskRoleOf(kind.Name, c)
+		l.role, l.hidden = maskRoleOf(kind.Name, c), hiddenFieldsOf(kind.Name, c)
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 		l.dropsByName = kind.Name == unwrap.Name && !dropsDeletionsUnasked(c) || kind.Name == eventRouter.Name
 		if l.isExpr {

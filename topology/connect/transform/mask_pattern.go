@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -138,9 +139,8 @@ func (m *masking) tree(v data.Value, name string) (_ any, err error) {
 	case string:
 		if v.Schema == nil || v.Schema.Name != data.NameUUID && v.Schema.Name != data.NameZonedTimestamp {
 			masked, err := m.text(tree)
-			if masked != tree && m.guessesCards && m.warn != nil && numberWithFraction.MatchString(tree) {
-				m.warn(fmt.Sprintf("field %.100q has a number with a fraction, whose digits MaskPattern has masked as a card: list the "+
-					"fields to search in fields", name))
+			if masked != tree && m.warn != nil {
+				m.warnOfNumbers(v, masked, name)
 			}
 			return masked, err
 		}
@@ -166,6 +166,19 @@ func (m *masking) tree(v data.Value, name string) (_ any, err error) {
 		return out, err
 	}
 	return v.Tree, nil
+}
+
+// warnOfNumbers takes a text that has been masked.
+func (m *masking) warnOfNumbers(v data.Value, masked, name string) {
+	text, _ := v.Tree.(string)
+	if m.guessesCards && numberWithFraction.MatchString(text) {
+		m.warn(fmt.Sprintf("field %.100q has a number with a fraction, whose digits MaskPattern has masked as a card: list the fields to "+
+			"search in fields", name))
+	}
+	if isJSON := v.Schema != nil && v.Schema.Name == data.NameJSON; isJSON && !json.Valid([]byte(masked)) && json.Valid([]byte(text)) {
+		m.warn(fmt.Sprintf("field %.100q is no longer valid JSON, since MaskPattern has masked a number or punctuation in it: list only the "+
+			"other fields in fields, or hide this one with MaskField", name))
+	}
 }
 
 // bytes does not search binary data: a match by chance would damage a picture, and text in another encoding would be missed.

@@ -31,6 +31,8 @@ func TestMaskPattern(t *testing.T) {
 		"no. 7 4111 1111 1111 1111 12/29":      "no. 7 XXXX XXXX XXXX 1111 12/29",
 		"3782-822463-10005":                    "XXXX-XXXXXX-X0005",
 		"4111111111111111@example.org":         "XXX",
+		"4111111111111111 6b8eba43-5517-4221-4453-411664a0dcc8 4111-1111-1111-1111": "XXXXXXXXXXXX1111 " +
+			"6b8eba43-5517-4221-4453-411664a0dcc8 XXXX-XXXX-XXXX-1111",
 
 		"1.2.3 1.2.3.256 1234.1.1.1 12:30:45 std::vector Face::add aa:bb:cc:dd:ee:01": "",
 		"4111111111111112 1700000000004 @ada a@b 2024-02-29T10:00:00Z ::":             "",
@@ -58,6 +60,16 @@ func TestMaskedFractionWarns(t *testing.T) {
 		_, err := chain.Apply(&connect.Record{Value: data.Value{Tree: data.Object{{Name: "n", Value: c.text}}}})
 		if warnings := chain.TakeWarnings(); len(warnings) > 0 != c.warns || err != nil || problems != nil {
 			t.Errorf("%+v: %q, %v, %v", c, warnings, err, problems)
+		}
+	}
+}
+
+// Goal: a mask that leaves a JSON column invalid is a warning.
+func TestMaskedJSONWarns(t *testing.T) {
+	for text, warns := range map[string]bool{`{"n":4111111111111111}`: true, `{"n":"4111111111111111"}`: false} {
+		chain, v := chainOf(t, "MaskPattern"), data.Value{Schema: &data.Schema{Type: data.TypeString, Name: data.NameJSON}, Tree: text}
+		if got, warnings := applied(chain, v), chain.TakeWarnings(); len(warnings) > 0 != warns {
+			t.Errorf("%s: %s with %q", text, got, warnings)
 		}
 	}
 }

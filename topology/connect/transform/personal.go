@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -116,7 +117,7 @@ func findCards(found []finding, s string) []finding {
 			continue
 		}
 		to := cardEnd(s, from)
-		if to == 0 {
+		if to == 0 || isInUUID(s, from) {
 			continue
 		}
 		if last := len(found) - 1; last >= 0 && found[last].from < from && to <= found[last].to {
@@ -135,6 +136,14 @@ func findCards(found []finding, s string) []finding {
 		}
 	}
 	return found
+}
+
+var uuid = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
+
+// isInUUID reports whether s[at] is part of a UUID. About one in 600 has groups of digits that pass for a card.
+func isInUUID(s string, at int) bool {
+	const length = 36
+	return uuid.MatchString(s[max(0, at-length+1):min(len(s), at+length)])
 }
 
 // cardEnd returns the end of the longest card number that starts at from, or 0 if there is none.

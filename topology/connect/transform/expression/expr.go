@@ -168,6 +168,8 @@ func (s *step) narrow(result any, c computed, hasSchema bool) any {
 	case !fits:
 		s.machine.warn(fmt.Sprintf("%s has written a wrong number, since its result does not fit %s: set cast.%s to a wider type, or to "+
 			"string", c.key, c.cast, name))
+	case c.cast >= data.TypeInt8 && c.cast <= data.TypeInt64 && isNearlyWhole(result, math.Trunc):
+		s.machine.warnOfRounding(c.key)
 	case lost.digits:
 		s.machine.warn(fmt.Sprintf("%s has written a decimal as a float, which has fewer digits: set cast.%s to string or int64, or to "+
 			"float64 to accept that. %s", c.key, name, keep))

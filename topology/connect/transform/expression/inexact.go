@@ -114,11 +114,12 @@ func (l *losses) open(x any, u use) any {
 type operand struct {
 	key, source          string // the setting, and the text of the operand
 	use                  use
-	isLiteral, meansText bool       // see opening.meansText
-	isSorted             bool       // it is a list that is sorted, or a key to sort by
-	last                 any        // its latest value before it was opened, or its literal
-	completes            *operation // if it is the last of the two operands that is opened
-	sum                  *total     // for adds and restarts
+	isLiteral, meansText bool                  // see opening.meansText
+	cut                  func(float64) float64 // if its fraction is cut off
+	isSorted             bool                  // it is a list that is sorted, or a key to sort by
+	last                 any                   // its latest value before it was opened, or its literal
+	completes            *operation            // if it is the last of the two operands that is opened
+	sum                  *total                // for adds and restarts
 
 	// machine.loaded at its last warnings, so that a loop gives each once.
 	lostDigits, lostInfinity, overflowed, tookText int
@@ -230,6 +231,9 @@ func (m *machine) check(op *operation) {
 	m.checkText(op)
 	l, r := op.left, op.right
 	if l.use == compares {
+		if areNearlyEqual(l.last, r.last) {
+			m.warnOfRounding(l.key)
+		}
 		candidates, isList := r.last.([]any)
 		if op.operator != "in" || !isList {
 			candidates = []any{r.last}
@@ -298,6 +302,9 @@ func (m *machine) open(args ...any) (any, error) {
 	}
 	if o.last = x; o.completes != nil {
 		m.check(o.completes)
+	}
+	if o.cut != nil && isNearlyWhole(x, o.cut) {
+		m.warnOfRounding(o.key)
 	}
 	if o.isSorted {
 		m.checkSorted(o)
@@ -446,7 +453,8 @@ func (o *opening) builtin(n *ast.BuiltinNode) {
 			key.source, key.meansText, key.isSorted = o.sources[predicate], o.texts[predicate], n.Name == "sortBy"
 		case isPredicate, i == 0 && (passes || computesResults), n.Name == "concat", n.Name == "reduce":
 		default:
-			o.wrap(&n.Arguments[i], functionUses[n.Name]).isSorted = n.Name == "sort" && i == 0
+			argument := o.wrap(&n.Arguments[i], functionUses[n.Name])
+			argument.isSorted, argument.cut = n.Name == "sort" && i == 0, cuts[n.Name]
 		}
 	}
 }

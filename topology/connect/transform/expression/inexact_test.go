@@ -138,6 +138,15 @@ func TestTimesExactOrWarned(t *testing.T) {
 	})
 }
 
+// Goal: the same where the rounding error of a float decides the result.
+func TestRoundingWarned(t *testing.T) {
+	checkResults(t, [][3]string{
+		{"int(19.99 * 100)", "1998", "rounding error"}, {"floor(19.99 * 100)", "", "rounding error"}, {"ceil(19.99 * 100)", "1999.0"},
+		{"19.99 * 100 ;; cast.x=int64", "1998", "rounding error"}, {"0.1 * 3 == 0.3", "false", "rounding error"},
+		{"int(round(19.99 * 100))", "1999"}, {"round(0.1 * 3 * 100) == 30", "true"}, {"int(value.price * 3)", "7"},
+	})
+}
+
 func checkResults(t *testing.T, cases [][3]string) {
 	t.Helper()
 	for _, c := range cases {

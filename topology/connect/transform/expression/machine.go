@@ -192,5 +192,6 @@ func (m *machine) run(p *program) (any, error) {
 	case strings.Contains(wrong.Message, "<nil>"):
 		return nil, fmt.Errorf("%s meets nil at %s: allow for it, as in value.a?.b or (value.n ?? 0)", p.key, place(wrong))
 	}
-	return nil, fmt.Errorf("%s fails at %s: a value there is not of the type or the form that is needed", p.key, place(wrong))
+	return nil, fmt.Errorf("%s fails at %s: a value there is not of the type or the form that is needed. Text needs "+
+		"float(…) or date(…) beside a number or a time, and fields need a converter such as json", p.key, place(wrong))
 }

@@ -1,0 +1,33 @@
+package transform_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
+)
+
+// Goal: a transform that is set to hide a column of a captured change, and misses it in a row, is a warning.
+func TestMissedColumns(t *testing.T) {
+	const envelope = `{"before":{"em":"a@b.org","op":"x"},"after":{"em":"c@d.org","op":"y"},"op":"u","source":{}}`
+	for _, c := range []struct {
+		kind, key, names, value string
+		warns                   bool
+	}{
+		{"MaskPattern", "fields", "em", envelope, true}, {"MaskField", "fields", "em", envelope, true},
+		{"ReplaceField", "exclude", "em", envelope, true}, {"MaskPattern", "fields", "after.em", envelope, true},
+		{"MaskPattern", "fields", "before.em,after.em", envelope, false}, {"ReplaceField", "exclude", "before,after.em", envelope, false},
+		{"MaskPattern", "fields", "op,other,after", envelope, false}, {"MaskPattern", "fields", "em", `{"em":"a@b.org"}`, false},
+	} {
+		settings := connect.Config{"transforms": "m", "transforms.m.type": c.kind + "$Value", "transforms.m." + c.key: c.names}
+		chain, problems := transform.NewChain(settings, transform.BuiltIn())
+		tree, _ := data.ParseJSON([]byte(c.value))
+		_, err := chain.Apply(&connect.Record{Value: data.Value{Tree: tree}})
+		got := strings.Join(chain.TakeWarnings(), "\n")
+		if strings.Contains(got, "passed unchanged") != c.warns || err != nil || problems != nil {
+			t.Errorf("%s %s: %q, %v, %v", c.kind, c.names, got, err, problems)
+		}
+	}
+}
