@@ -51,9 +51,9 @@ func (c *Core) warnOfHoles(f *feed, holes []Hole, began record.Offset) (lacks bo
 
 // settledByReplaced reports whether a source that a feed replaces has looked at a hole, has passed it, and would not report it now.
 func (c *Core) settledByReplaced(f *feed, h Hole) bool {
-	for _, p := range c.positions.byID {
+	for _, p := range c.replacedBy(f) {
 		reports := c.isRecent(p.HoleAt) && h.From < p.HoleTo && p.HoleFrom < h.To
-		if f.replaces(p) && h.Loss <= p.Loss && h.To <= p.Next && !reports {
+		if h.Loss <= p.Loss && h.To <= p.Next && !reports {
 			return true
 		}
 	}

@@ -66,10 +66,12 @@ type position struct {
 	Inherited  bool `json:"inherited,omitempty"`  // Next is from that search, and the origin has not responded since
 
 	// See takeover.go.
-	Stream    string `json:"stream,omitempty"`    // the name of its origin
-	Queue     string `json:"queue,omitempty"`     // of its source
-	Replace   bool   `json:"replace,omitempty"`   // it has read nothing since it was added, and may replace a removed source
-	Succeeded bool   `json:"succeeded,omitempty"` // it is retired, and another source has taken over
+	Stream    string    `json:"stream,omitempty"`    // the name of its origin
+	Queue     string    `json:"queue,omitempty"`     // of its source
+	Filters   []string  `json:"filters,omitempty"`   // of its source; none if they are unknown
+	Added     time.Time `json:"added,omitzero"`      // when its source was last added
+	Replace   bool      `json:"replace,omitempty"`   // it has read nothing since then, and may replace a removed source
+	Succeeded bool      `json:"succeeded,omitempty"` // it is retired, and another source has taken over its subjects
 
 	// See holes.go.
 	Loss     uint64        `json:"loss,omitempty"`   // the number of the last one that it has looked at

@@ -168,16 +168,17 @@ func (c *Core) buildFeeds() {
 		mirror := c.rules().IsMirror()
 		id := positionID(fmt.Sprintf("%t %s", mirror, source.Key()))
 		if ps.byID[id] == nil {
-			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror, Queue: source.Queue, Replace: !mirror}
+			ps.byID[id] = &position{id: id, Mirror: mirror, Rowless: ps.rowless && !mirror, Queue: source.Queue, Replace: !mirror,
+				Added: c.wall.UTC()}
 			ps.touch(ps.byID[id])
 		}
 		f := &feed{position: ps.byID[id], savedAt: ps.needed}
 		if i := slices.IndexFunc(old, func(o *feed) bool { return o.position == f.position }); i >= 0 {
 			f = old[i]
 		} else if !f.Retired.IsZero() {
-			f.Retired, f.Succeeded, f.Replace, f.savedAt = time.Time{}, false, true, ps.demandSave(f.position)
+			f.Added, f.Retired, f.Succeeded, f.Replace, f.savedAt = c.wall.UTC(), time.Time{}, false, true, ps.demandSave(f.position)
 		}
-		f.source, f.Stream, f.transforms, f.again = source, source.Name, nil, retry{}
+		f.source, f.Stream, f.Filters, f.transforms, f.again = source, source.Name, source.Filters(), nil, retry{}
 		for _, t := range source.Transforms {
 			if t.Destination != "" {
 				f.transforms = append(f.transforms, t.Compile())
@@ -294,8 +295,8 @@ func (c *Core) failFeed(f *feed, err error) {
 // changeOrigin handles an origin that is found for the first time, or that is another topic than before.
 func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
 	copied, replaced := f.Next, !f.Origin.IsZero()
-	if !replaced && f.Replace {
-		copied, replaced = c.endInFormerOrigin(f, origin)
+	if end, found := c.endInFormerOrigin(f, origin); found && f.isUntried() {
+		copied, replaced = end, true
 	}
 	if replaced && f.Mirror && max(c.view.End, c.pub.end, c.index.End()) > 0 {
 		return fault.New(fault.PolicyViolation, "stream %s was deleted and created again, so its sequences are not those of this mirror",

@@ -6,48 +6,88 @@ package stream
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"time"
 
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// isVacant reports whether a position's source was removed, and no other source of its origin has taken over since.
-func (p *position) isVacant() bool { return !p.Retired.IsZero() && !p.Succeeded }
+// isUntried reports whether a position's source has neither had a response nor got a place in its origin.
+func (p *position) isUntried() bool { return p.Replace && p.Next == 0 }
 
-// replaces reports whether a position is that of a removed source of a feed's origin. One with another queue counts although it has had a
-// successor, since the feed may repeat its copies.
-func (f *feed) replaces(p *position) bool {
-	return !p.Retired.IsZero() && p.Origin == f.Origin && (p.isVacant() || p.Queue != f.Queue)
+// sharesSubjects reports whether a message may match the filters of both positions.
+func (p *position) sharesSubjects(other *position) bool {
+	for _, filter := range p.Filters {
+		if slices.ContainsFunc(other.Filters, func(its string) bool { return nats.Overlap(filter, its) }) {
+			return true
+		}
+	}
+	return len(p.Filters) == 0 || len(other.Filters) == 0
+}
+
+// predecessors returns the positions that an added source answers for, unless they have had a successor: those of its origin that were
+// removed when it was added, and the last that have read any of its subjects. Earlier ones are outdated by those.
+func (c *Core) predecessors(f *feed) []*position {
+	var removed []*position
+	var lastRead time.Time
+	for _, id := range slices.Sorted(maps.Keys(c.positions.byID)) {
+		p := c.positions.byID[id]
+		isOfOrigin := p.Stream == f.Stream || !p.Origin.IsZero() && p.Origin == f.Origin
+		if p.Retired.IsZero() || !isOfOrigin {
+			continue
+		}
+		if removed = append(removed, p); !p.Replace && p.sharesSubjects(f.position) && p.Retired.After(lastRead) {
+			lastRead = p.Retired
+		}
+	}
+	return slices.DeleteFunc(removed, func(p *position) bool {
+		gaveWay := !p.Retired.Before(f.Added)
+		readLast := p.sharesSubjects(f.position) && !p.Retired.Before(lastRead)
+		return p.Succeeded || !gaveWay && !readLast
+	})
+}
+
+// replacedBy returns a feed's predecessors in its present origin, and all removed sources there with another queue, since the feed may
+// repeat their copies.
+func (c *Core) replacedBy(f *feed) (replaced []*position) {
+	predecessors := c.predecessors(f)
+	for _, p := range c.positions.byID {
+		if !p.Retired.IsZero() && p.Origin == f.Origin && (p.Queue != f.Queue || slices.Contains(predecessors, p)) {
+			replaced = append(replaced, p)
+		}
+	}
+	return replaced
 }
 
 // legacy is what the positions that a feed replaces leave to it.
 type legacy struct {
 	expected bool          // it is a loss if the origin lacks records from owed on
-	owed     record.Offset // where the slowest vacant one has ended, or else copied
+	owed     record.Offset // where the slowest predecessor has ended, or else copied
 	copied   record.Offset // where the furthest has ended, of those that have a queue or leave to one
-	sinceMs  int64         // the earliest Tally.SinceMs of the vacant ones
+	sinceMs  int64         // the earliest Tally.SinceMs of the predecessors
 }
 
 func (c *Core) legacyOf(f *feed) (l legacy) {
-	var vacantEnds []record.Offset
-	for _, p := range c.positions.byID {
-		if !f.replaces(p) {
-			continue
-		}
+	var ends []record.Offset
+	predecessors := c.predecessors(f)
+	for _, p := range c.replacedBy(f) {
 		if p.Queue != "" || f.Queue != "" {
 			l.copied = max(l.copied, p.Next)
 		}
-		expected := p.Heard || p.Inherited
-		if l.expected = l.expected || expected; !expected || !p.isVacant() {
+		startsLater := f.source.StartTime != nil && f.source.StartTime.After(p.Retired) // the user has chosen to leave a gap
+		expected := (p.Heard || p.Inherited) && !startsLater
+		if l.expected = l.expected || expected; !expected || !slices.Contains(predecessors, p) {
 			continue
 		}
-		vacantEnds = append(vacantEnds, p.Next)
+		ends = append(ends, p.Next)
 		if since := p.Tally.SinceMs; since != 0 {
 			l.sinceMs = min(cmp.Or(l.sinceMs, since), since)
 		}
 	}
-	if l.owed = l.copied; len(vacantEnds) > 0 {
-		l.owed = slices.Min(vacantEnds)
+	if l.owed = l.copied; len(ends) > 0 {
+		l.owed = slices.Min(ends)
 	}
 	return l
 }
@@ -76,36 +116,49 @@ func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 	}
 }
 
-// succeed ends a feed's takeover. It keeps reporting what the vacant positions have missed. They stay vacant until the last added source
-// of their origin has responded, since one source may be replaced by several.
+// succeed ends a feed's takeover. A predecessor is used up only by a source with some of its subjects, and only when its last successor
+// has responded, since one source may be replaced by several.
 func (c *Core) succeed(f *feed) {
 	f.Replace = false
 	c.positions.touch(f.position)
-	isLast := !slices.ContainsFunc(c.sourcing.feeds, func(o *feed) bool { return o.Replace && o.Stream == f.Stream })
-	for _, p := range c.positions.byID {
-		if !p.isVacant() || p.Stream != f.Stream && p.Origin != f.Origin {
-			continue
+	var awaited []*position
+	for _, other := range c.sourcing.feeds {
+		if other.Replace {
+			awaited = append(awaited, c.predecessors(other)...)
 		}
-		if c.isRecent(p.MissedAt) {
-			if !c.isRecent(f.MissedAt) {
-				f.Missed = 0
-			}
-			if f.Missed += p.Missed; p.MissedAt.After(f.MissedAt) {
-				f.MissedAt = p.MissedAt
-			}
-		}
-		if isLast {
+	}
+	for _, p := range c.predecessors(f) {
+		if c.keepReports(f, p); p.sharesSubjects(f.position) && !slices.Contains(awaited, p) {
 			p.Succeeded = true
 			c.positions.touch(p)
 		}
 	}
 }
 
-// endInFormerOrigin returns how far the slowest vacant position has come in a deleted stream that had the name of a new feed's origin.
+// keepReports lets a feed go on reporting what a predecessor has. For holes, see settledByReplaced.
+func (c *Core) keepReports(f *feed, p *position) {
+	if c.isRecent(p.MissedAt) {
+		if !c.isRecent(f.MissedAt) {
+			f.Missed = 0
+		}
+		if f.Missed += p.Missed; p.MissedAt.After(f.MissedAt) {
+			f.MissedAt = p.MissedAt
+		}
+	}
+	if p.NoticeAt.After(f.NoticeAt) && !p.Stopped { // the remedy for a stopped mirror does not apply to a source
+		f.Notice, f.NoticeAt = p.Notice, p.NoticeAt
+	}
+	if p.UnsureAt.After(f.UnsureAt) {
+		f.UnsureAt = p.UnsureAt
+	}
+}
+
+// endInFormerOrigin returns how far the slowest predecessor has come in a deleted stream that had the name of a new feed's origin.
 func (c *Core) endInFormerOrigin(f *feed, origin record.TopicID) (end record.Offset, found bool) {
-	for _, p := range c.positions.byID {
-		isFormer := p.Stream == f.Stream && !p.Origin.IsZero() && p.Origin != origin
-		if p.isVacant() && isFormer && (!found || p.Next < end) {
+	for _, p := range c.predecessors(f) {
+		isFormer := !p.Origin.IsZero() && p.Origin != origin
+		isSlowest := end == 0 || p.Next < end && !p.isUntried()
+		if isFormer && isSlowest {
 			end, found = p.Next, true
 		}
 	}
@@ -114,8 +167,8 @@ func (c *Core) endInFormerOrigin(f *feed, origin record.TopicID) (end record.Off
 
 // seenByReplaced returns what the furthest of the replaced positions knows the origin's log to have had.
 func (c *Core) seenByReplaced(f *feed) (seen Reached) {
-	for _, p := range c.positions.byID {
-		if f.replaces(p) && p.Seen != (Reached{}) {
+	for _, p := range c.replacedBy(f) {
+		if p.Seen != (Reached{}) {
 			its := Reached{p.Seen.Term, max(p.Seen.End, p.Next)}
 			if its.End > seen.End || its.End == seen.End && its.Term < seen.Term {
 				seen = its
@@ -129,8 +182,8 @@ func (c *Core) seenByReplaced(f *feed) (seen Reached) {
 // records that the feed's queue starts after.
 func (c *Core) cutReplaced(f *feed, end record.Offset) {
 	lost := cmp.Or(f.Seen, c.seenByReplaced(f)).Term // a position of a later term has read the new records
-	for _, p := range c.positions.byID {
-		if !f.replaces(p) || p.Seen.Term > lost || max(p.Seen.End, p.Next) <= end {
+	for _, p := range c.replacedBy(f) {
+		if p.Seen.Term > lost || max(p.Seen.End, p.Next) <= end {
 			continue
 		}
 		if p.Next > end {

@@ -173,3 +173,64 @@ func TestChangedSourceReportsTombstones(t *testing.T) {
 	}, filteredA)
 	s.reports(t, "has removed up to")
 }
+
+// Goal: a removed source is not used up by one with other subjects. Method: one of two filters is removed, with or before a change of
+// the other. It returns with a transform after a purge.
+func TestSourceSucceedsOwnSubjects(t *testing.T) {
+	other, changed := config.StreamSource{Name: "a", Filter: "s.other.>"}, config.StreamSource{Name: "a", Filter: "s.other.x"}
+	for _, between := range []config.StreamSource{other, changed} {
+		s := caughtUp(config.Stream{Sources: []config.StreamSource{filteredA, other}})
+		s.whileDown(func(*world) {}, between)
+		s.whileDown(func(*world) {}, changed)
+		s.whileDown(func(origin *world) { origin.produce("k", false) }, changed)
+		s.reports(t, "")
+		s.whileDown(func(origin *world) { origin.ask(Purge{}) }, changed, mappedA)
+		s.reports(t, "has removed up to 1 messages")
+	}
+}
+
+// Goal: a source that was removed long ago causes no false alarm. Method: one of two is removed, with the other's subjects or not. The
+// other copies more records, which are purged, and is then changed.
+func TestChangedSourceIgnoresEarlierRemoval(t *testing.T) {
+	for _, filter := range []string{"", "s.other"} {
+		s := caughtUp(config.Stream{Sources: []config.StreamSource{{Name: "a", Filter: filter}, filteredA}})
+		s.whileDown(removing(Describe{}), filteredA)
+		s.whileDown(func(origin *world) { origin.ask(Purge{}) }, mappedA)
+		s.reports(t, "")
+	}
+}
+
+// Goal: a start time excuses a gap only if it is after the predecessor's removal. Method: a purge while there is no source.
+func TestSuccessorWithStartTime(t *testing.T) {
+	for shift, report := range map[time.Duration]string{time.Second: "", -time.Hour: "has removed up to 2 messages"} {
+		s := caughtUp(sourceOfA)
+		s.whileDown(func(*world) {})
+		start := s.life.wall.Add(shift)
+		s.whileDown(removing(Purge{}), config.StreamSource{Name: "a", Filter: "s.k", StartTime: &start})
+		s.reports(t, report)
+	}
+}
+
+// Goal: a changed source reports a recreated origin, although it has found the old one. Method: its consumer does not exist.
+func TestWaitingSuccessorReportsOtherOrigin(t *testing.T) {
+	waiting := config.StreamSource{Name: "a", Queue: "q"}
+	for _, last := range []config.StreamSource{waiting, filteredA} {
+		s := caughtUp(sourceOfA)
+		s.whileDown(func(*world) {}, waiting)
+		s.whileDown(func(*world) { s.ids["a"] = record.TopicID{9} }, last)
+		s.reports(t, "old one after sequence 3 were not copied")
+	}
+}
+
+// Goal: a change ends no other report either. Method: a notice and an unsure rollup, then a filter with the same or other subjects.
+func TestChangedSourceKeepsNotices(t *testing.T) {
+	for _, filter := range []string{"s.*", "s.other"} {
+		s := caughtUp(config.Stream{Sources: []config.StreamSource{filteredA}})
+		s.whileDown(func(*world) { s.ids["a"] = record.TopicID{9} }, filteredA)
+		s.life.sourcing.feeds[0].UnsureAt = s.life.wall
+		s.configure(withSources(config.StreamSource{Name: "a", Filter: filter}))
+		s.pass(3 * tailWait)
+		s.reports(t, "was deleted and created again")
+		s.reports(t, "older rollups")
+	}
+}
