@@ -63,7 +63,7 @@ type follower struct {
 	lacksAt            time.Time     // of the next search by warnOfLacks
 	lacks              error         // what the last has found
 	onlyHere           []string      // what the last search by watchRemovals has found
-	clean              extent        // see laterRemovals
+	search             removalSearch // of watchRemovals
 	shortSince         time.Time     // of a source that ends before the copy
 	trimmed            record.Offset // the log start, as far as this attempt has moved it
 	removed            int64         // how many messages the source had removed when this attempt last aligned

@@ -26,11 +26,18 @@ type extent struct {
 
 func (o *original) extent() extent { return extent{o.end(), o.State.Msgs} }
 
-// laterRemovals warns if a promoted topic has a message that its original has removed. clean is an extent of the original at which it had
-// none, or zero; the search is left out while that holds, and updates it.
-func (m *mirrorTask) laterRemovals(ctx context.Context, t mirror.Topic, clean *extent) (warnings []string, _ error) {
+// removalSearch is how far a promoted topic is searched for messages that its original has removed.
+type removalSearch struct {
+	clean extent        // of the original when the topic had none, or zero; the search is left out while that holds
+	began extent        // of the original when this pass began
+	next  record.Offset // where the pass goes on; 0 if none has begun
+	found bool          // such a message is at next
+}
+
+// laterRemovals goes on with a search for about a given time. It warns if it finds a message, or does not reach the cut.
+func (m *mirrorTask) laterRemovals(ctx context.Context, t mirror.Topic, s *removalSearch, limit time.Duration) ([]string, error) {
 	o, err := m.site.source.describe(ctx, t.Name, false)
-	if err == nil && o.extent() == *clean {
+	if err == nil && o.extent() == s.clean {
 		return nil, nil
 	}
 	if err == nil && o.State.NumDeleted <= maxListedDeletions {
@@ -44,28 +51,48 @@ func (m *mirrorTask) laterRemovals(ctx context.Context, t mirror.Topic, clean *e
 	}
 	c := m.site.newCopy(t)
 	c.original, c.end, c.pager.budget = o, t.Promotion.Cut[0], m.pageBudget()
-	removed, err := c.someOnlyHere(ctx, func(bytes int) error { return m.throttle(ctx, bytes) })
-	if err != nil {
+	until := m.task.Now().Add(limit)
+	err = s.advance(ctx, c, func(bytes int) bool { return m.throttle(ctx, bytes) == nil && m.task.Now().Before(until) })
+	if err != nil || s.clean == o.extent() {
 		return nil, err
 	}
-	if len(removed) == 0 {
-		*clean = o.extent()
-		return nil, nil
+	if !s.found {
+		return []string{fmt.Sprintf("whether the source has removed messages of promoted stream %s is not known yet from sequence %d on; "+
+			"`millstream mirror verify %s %[1]s` compares them all", t.Name, s.next+1, m.task.Connector)}, nil
 	}
 	return []string{fmt.Sprintf("the source has removed messages of promoted stream %s that are still here, the first at sequence %d; "+
 		"`millstream mirror verify %s %[1]s` lists them: remove them here too, or keep them and delete the stream at the source",
-		t.Name, removed[0]+1, m.task.Connector)}, nil
+		t.Name, s.next+1, m.task.Connector)}, nil
 }
 
-// someOnlyHere returns the first offsets of messages that the copy has and the original has not, except for those that are about to expire
-// here too. It reads the copy where the original has gaps. If its description does not list those, it asks for each message.
-func (c *streamCopy) someOnlyHere(ctx context.Context, fetched func(bytes int) error) (offsets []record.Offset, _ error) {
+// advance searches until it finds a message, ends its pass, or more returns false. A pass vouches only for the extent at its beginning.
+func (s *removalSearch) advance(ctx context.Context, c *streamCopy, more func(bytes int) bool) error {
+	mayHaveEarlier := s.found && s.began != c.original.extent()
+	if s.next == 0 || mayHaveEarlier {
+		s.began, s.next, s.found = c.original.extent(), 0, false
+	}
+	next, found, err := c.firstOnlyHere(ctx, s.next, more)
+	if err != nil {
+		return err
+	}
+	if s.next, s.found = next, found; next >= c.end {
+		*s = removalSearch{clean: s.began}
+	}
+	return nil
+}
+
+// firstOnlyHere finds the first message from an offset on that the copy has and the original has not, except for those that are about to
+// expire here too. Otherwise it returns how far it has come; it ends early when more returns false for the bytes of a page. It reads the
+// copy where the original has gaps. If its description does not list those, it asks for each message.
+func (c *streamCopy) firstOnlyHere(ctx context.Context, from record.Offset, more func(bytes int) bool) (record.Offset, bool, error) {
 	kept, listed := keptSpans(c.original, c.end)
-	for from := firstNotKept(kept, 0); from < c.end && len(offsets) == 0; {
+	from = firstNotKept(kept, from)
+	for goOn := true; from < c.end && goOn; {
 		here, err := c.target.Streams.Read(ctx, c.topic, from, 4*maxLanes)
 		if err != nil || len(here) == 0 {
-			return nil, err
+			return c.end, false, err
 		}
+		var offsets []record.Offset
 		for _, r := range here {
 			m := message{Header: nats.AppendHeader(nil, r.Headers), Time: time.UnixMilli(r.TimestampMs)}
 			isInGap := r.Offset < c.end && firstNotKept(kept, r.Offset) == r.Offset
@@ -73,20 +100,22 @@ func (c *streamCopy) someOnlyHere(ctx context.Context, fetched func(bytes int) e
 				offsets = append(offsets, r.Offset)
 			}
 		}
-		if from = firstNotKept(kept, here[len(here)-1].Offset+1); listed {
-			continue
-		}
 		bytes, there := 0, map[record.Offset]bool{}
-		err = c.pager.each(ctx, offsets, func(m *message) bool {
-			bytes, there[m.offset()] = bytes+m.size(), true
-			return true
-		})
-		if err = errors.Join(err, fetched(bytes)); err != nil {
-			return nil, err
+		if !listed {
+			err = c.pager.each(ctx, offsets, func(m *message) bool {
+				bytes, there[m.offset()] = bytes+m.size(), true
+				return true
+			})
 		}
-		offsets = slices.DeleteFunc(offsets, func(o record.Offset) bool { return there[o] })
+		if err != nil {
+			return from, false, err
+		}
+		from, goOn = firstNotKept(kept, here[len(here)-1].Offset+1), more(bytes)
+		if i := slices.IndexFunc(offsets, func(o record.Offset) bool { return !there[o] }); i >= 0 {
+			return offsets[i], true, nil
+		}
 	}
-	return offsets, nil
+	return from, false, nil
 }
 
 // firstNotKept returns the first offset from one on that is in none of the spans of keptSpans.
@@ -105,19 +134,25 @@ func (m *mirrorTask) removedSinceComparison(ctx context.Context, candidates []*c
 		if t.ID != c.topic.ID || t.Promotion == nil { // it is deleted already
 			continue
 		}
-		warnings, err := m.laterRemovals(ctx, t, &c.compared)
-		if all = append(all, warnings...); err != nil {
-			all = append(all, fmt.Sprintf("whether the source has removed messages of stream %s during the promotion is unknown (%v); run "+
-				"`millstream mirror verify %s %[1]s`", t.Name, err, m.task.Connector))
-		}
+		all = append(all, m.lookForRemovals(ctx, t, c.compared, readingTime)...)
 	}
 	return all
+}
+
+// lookForRemovals is laterRemovals for a request, which looks only once. A failure becomes a warning, so other streams are still looked at.
+func (m *mirrorTask) lookForRemovals(ctx context.Context, t mirror.Topic, clean extent, limit time.Duration) []string {
+	warnings, err := m.laterRemovals(ctx, t, &removalSearch{clean: clean}, limit)
+	if err != nil {
+		return []string{fmt.Sprintf("whether the source has removed messages of promoted stream %s is unknown (%v); run "+
+			"`millstream mirror verify %s %[1]s`", t.Name, err, m.task.Connector)}
+	}
+	return warnings
 }
 
 // watchRemovals spends as little time on laterRemovals as the follower of a copy does on removals.
 func (f *follower) watchRemovals(ctx context.Context, t mirror.Topic) (err error) {
 	if began := f.task.Now(); !began.Before(f.alignAt) {
-		if f.onlyHere, err = f.laterRemovals(ctx, t, &f.clean); err != nil {
+		if f.onlyHere, err = f.laterRemovals(ctx, t, &f.search, readingTime); err != nil {
 			return err
 		}
 		f.alignAt = began.Add(alignShare * f.task.Now().Sub(began))

@@ -277,11 +277,10 @@ func (m *mirrorTask) LastLook(ctx context.Context, stored connect.Resume) (warni
 	}
 	topics := m.site.topics()
 	warnings, err = m.site.lookBeyondCuts(ctx, topics)
-	for _, t := range topics {
-		if !t.Mirrored() && err == nil {
-			var removed []string
-			removed, err = m.laterRemovals(ctx, t, new(extent))
-			warnings = append(warnings, removed...)
+	promoted := slices.DeleteFunc(slices.Clone(topics), mirror.Topic.Mirrored)
+	if err == nil {
+		for _, t := range promoted { // they share half of the time, since each may overrun its part by a page
+			warnings = append(warnings, m.lookForRemovals(ctx, t, extent{}, lastLookTime/2/time.Duration(len(promoted)))...)
 		}
 	}
 	return append(warnings, m.site.unwatched()...), err
