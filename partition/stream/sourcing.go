@@ -303,7 +303,7 @@ func (c *Core) changeOrigin(f *feed, origin record.TopicID) error {
 			f.source.Name).WithHint("delete the mirror and create it again, or remove the setting to keep its messages")
 	} else if replaced && copied > 0 {
 		c.notify(f.position, "stream %s was deleted and created again. Any messages of the old one after sequence %d were not copied, and "+
-			"the new one is copied from its start", f.source.Name, copied)
+			"the new one is copied from its start, or from the source's opt_start_seq or opt_start_time", f.source.Name, copied)
 	} else if !replaced && f.Mirror && c.index.End() > neverWrittenBefore(c.rules()) {
 		c.notify(f.position, "this mirror has come without its position, and takes stream %s for the one that it has copied up to sequence "+
 			"%d. If that stream was created again since, create the mirror again too", f.source.Name, c.index.End())

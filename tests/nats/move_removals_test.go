@@ -118,3 +118,36 @@ func TestMoveReportsLaterRemovals(t *testing.T) {
 	out := m.says(0, "mirror rm old", "stream c that are still here, the first at sequence 1")
 	m.here.equal("the warnings", strings.Count(out, "still here"), 1)
 }
+
+// Goal: a promotion of all streams leaves none out. Method: a stream appears and is copied while the promotion waits for a publisher.
+func TestMovePromotesNoSubset(t *testing.T) {
+	m := newMove(t, 1)
+	m.there.newStream(jetstream.StreamConfig{Name: "busy"})
+	var armed, connected atomic.Bool
+	relay := m.relay(func(sent []byte) {
+		if bytes.Contains(sent, []byte("CONNECT ")) && armed.Load() {
+			connected.Store(true)
+		}
+	})
+	m.says(0, strings.Replace(m.add(""), m.address, relay, 1))
+	m.says(0, "mirror status old --wait 2m")
+	armed.Store(true)
+	publishes := func(fact func() bool) func() bool {
+		return func() bool { m.there.sendMany("busy.a", 1); return fact() }
+	}
+	result := make(chan string, 1)
+	go func() {
+		out, _ := m.try("mirror", "promote", "old")
+		result <- out
+	}()
+	m.here.until("the promotion has begun", publishes(connected.Load))
+	m.there.newStream(jetstream.StreamConfig{Name: "late"})
+	m.here.until("the new stream has a copy", publishes(func() bool {
+		_, err := m.here.js.Stream(t.Context(), "late")
+		return err == nil
+	}))
+	if out := <-result; !strings.Contains(out, "stream late has begun") {
+		t.Errorf("the promotion has left out a stream:\n%s", out)
+	}
+	m.says(0, "mirror promote old", "late")
+}

@@ -154,7 +154,7 @@ func (m *mirrorTask) prepare(ctx context.Context, candidates []*candidate, topic
 			err = each((*candidate).checkStill)
 		}
 		if s, isStop := errors.AsType[stop](err); err == nil {
-			return nil
+			return m.checkNoneAdded(topics, r)
 		} else if late || isStop && s.Cause != causeTruncated || promotionBackoff.Wait(ctx, try) != nil {
 			return fmt.Errorf("%w; %s", err, unlessForced)
 		}
@@ -178,6 +178,16 @@ func (m *mirrorTask) checkAllCopied(ctx context.Context) error {
 			names[0], m.task.Connector)
 	}
 	return err
+}
+
+// checkNoneAdded rejects a topic that a task has created since the candidates were chosen, which checkAllCopied takes for one of them.
+func (m *mirrorTask) checkNoneAdded(topics []mirror.Topic, r mirror.Promote) error {
+	for _, t := range m.site.chosen(r.Topics) {
+		if !slices.ContainsFunc(topics, func(known mirror.Topic) bool { return known.ID == t.ID }) {
+			return fmt.Errorf("the copy of stream %s has begun during the promotion, so no topic is promoted; promote again", t.Name)
+		}
+	}
+	return nil
 }
 
 // inspect brings both ends up to date, and examines the copy if it has moved.

@@ -245,7 +245,8 @@ func onlyHereWarning(t mirror.Topic, sum *comparison) string {
 	remedy := "a running mirror, or a promotion that reaches the source, removes them here too"
 	if !t.Mirrored() {
 		remedy = "if consumers must not get them, remove them here with `nats stream rmm`, or those at the stream's start with " +
-			"`nats stream purge --seq`, and verify again"
+			"`nats stream purge --seq`, and verify again. A bucket, or a stream that denies deletions, allows neither: repeat here what " +
+			"clients have written or deleted at the source, as with `nats kv put` and `nats kv del`, and delete the stream there"
 	}
 	var sequences []string
 	unnamed := sum.onlyHere
