@@ -122,12 +122,13 @@ func (c *Core) succeed(f *feed) {
 	f.Replace = false
 	c.positions.touch(f.position)
 	var awaited []*position
+	predecessors := c.predecessors(f)
 	for _, other := range c.sourcing.feeds {
-		if other.Replace {
+		if other.Replace && len(predecessors) > 0 {
 			awaited = append(awaited, c.predecessors(other)...)
 		}
 	}
-	for _, p := range c.predecessors(f) {
+	for _, p := range predecessors {
 		if c.keepReports(f, p); p.sharesSubjects(f.position) && !slices.Contains(awaited, p) {
 			p.Succeeded = true
 			c.positions.touch(p)

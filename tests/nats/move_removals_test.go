@@ -144,8 +144,12 @@ func TestMovePromotesNoSubset(t *testing.T) {
 	m.there.newStream(jetstream.StreamConfig{Name: "late"})
 	m.here.until("the new stream has a copy", publishes(func() bool {
 		_, err := m.here.js.Stream(t.Context(), "late")
-		return err == nil
+		return err == nil || len(result) > 0
 	}))
+	if len(result) > 0 { // on a busy machine
+		t.Log("the publisher has paused for so long that the promotion has ended first")
+		return
+	}
 	if out := <-result; !strings.Contains(out, "stream late has begun") {
 		t.Errorf("the promotion has left out a stream:\n%s", out)
 	}

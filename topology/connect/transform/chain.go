@@ -73,6 +73,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	}
 	before, columns := *r, newTracer(r)
 	var keys keyWatch
+	var missed []missedColumn
 	for i := range c.links {
 		l := &c.links[i]
 		if l.when != nil && l.when(r) == l.negate {
@@ -97,11 +98,14 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			c.dropper = l
 			return false, nil
 		}
-		l.warnOfMissedColumns(value)
+		missed = append(missed, l.missedColumns(value)...)
 		columns.follow(was, r.Value, l)
 		keys.follow(l, &before, key, value, r)
 	}
 	keys.end(r)
+	for _, m := range missed {
+		m.warnUnlessHidden(r.Value, c.links)
+	}
 	columns.rewrite(r)
 	return true, nil
 }

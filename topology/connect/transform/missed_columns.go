@@ -25,13 +25,21 @@ func hiddenFieldsOf(kind string, c connect.Config) []*Field {
 	return fields
 }
 
-// warnOfMissedColumns takes the value that the step of l has got.
-func (l *link) warnOfMissedColumns(v data.Value) {
+// missedColumn is a column of an envelope that a link was probably meant to hide.
+type missedColumn struct {
+	by   *link
+	name string   // in the link's settings
+	path []string // in the envelope
+	in   data.Value
+}
+
+// missedColumns takes the value that the step of l has got.
+func (l *link) missedColumns(v data.Value) (missed []missedColumn) {
 	if len(l.hidden) == 0 {
-		return
+		return nil
 	}
 	if _, isEnvelope := change.Of(v); !isEnvelope {
-		return
+		return nil
 	}
 	for _, f := range l.hidden {
 		column := f.in(v)
@@ -43,10 +51,24 @@ func (l *link) warnOfMissedColumns(v data.Value) {
 		for _, row := range [...]string{beforeRow, afterRow} {
 			path := slices.Concat([]string{row}, column)
 			if tree, _ := treeAt(v, path); len(column) > 0 && tree != nil && !l.hides(v, path) {
-				l.warn(fmt.Sprintf("it names %.100q, but a captured change has that column in the rows before and after, and it has passed "+
-					"unchanged: name it in both, as in before.NAME,after.NAME, or run Unwrap first", f.name))
+				missed = append(missed, missedColumn{l, f.name, path, v})
 			}
 		}
+	}
+	return missed
+}
+
+// warnUnlessHidden takes the result of the chain, whose other links may have hidden the column before or after this one.
+func (m missedColumn) warnUnlessHidden(result data.Value, links []link) {
+	path := m.path
+	if unwrappedRow(m.in, result) == path[0] {
+		path = path[1:]
+	}
+	was, _ := treeAt(m.in, m.path)
+	is, _ := treeAt(result, path)
+	if sameTree(was, is) && !slices.ContainsFunc(links, func(l link) bool { return l.hides(m.in, m.path) }) {
+		m.by.warn(fmt.Sprintf("it names %.100q, but a captured change has that column in the rows before and after, and it has passed "+
+			"unchanged: name it in both, as in before.NAME,after.NAME, or run Unwrap first", m.name))
 	}
 }
 

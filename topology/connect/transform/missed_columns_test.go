@@ -9,9 +9,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
+const emailUpdate = `{"before":{"em":"a@b.org","op":"x"},"after":{"em":"c@d.org","op":"y"},"op":"u","source":{}}`
+
 // Goal: a transform that is set to hide a column of a captured change, and misses it in a row, is a warning.
 func TestMissedColumns(t *testing.T) {
-	const envelope = `{"before":{"em":"a@b.org","op":"x"},"after":{"em":"c@d.org","op":"y"},"op":"u","source":{}}`
+	const envelope = emailUpdate
 	for _, c := range []struct {
 		kind, key, names, value string
 		warns                   bool
@@ -28,6 +30,27 @@ func TestMissedColumns(t *testing.T) {
 		got := strings.Join(chain.TakeWarnings(), "\n")
 		if strings.Contains(got, "passed unchanged") != c.warns || err != nil || problems != nil {
 			t.Errorf("%s %s: %q, %v, %v", c.kind, c.names, got, err, problems)
+		}
+	}
+}
+
+// Goal: the warning is about the chain's result. Method: a mask of one name, and then another transform.
+func TestMissedColumnsInChains(t *testing.T) {
+	for _, c := range []struct {
+		masked, kind, key, names string
+		warns                    bool
+	}{
+		{"after.em", "ReplaceField$Value", "exclude", "before", false}, {"after.em", "MaskField$Value", "fields", "before.em", false},
+		{"after.em", "Unwrap", "negate", "false", false}, {"em", "Unwrap", "negate", "false", true},
+	} {
+		chain, problems := transform.NewChain(connect.Config{
+			"transforms": "m,n", "transforms.m.type": "MaskPattern$Value", "transforms.m.fields": c.masked,
+			"transforms.n.type": c.kind, "transforms.n." + c.key: c.names,
+		}, transform.BuiltIn())
+		tree, _ := data.ParseJSON([]byte(emailUpdate))
+		_, err := chain.Apply(&connect.Record{Value: data.Value{Tree: tree}})
+		if got := chain.TakeWarnings(); len(got) > 0 != c.warns || err != nil || problems != nil {
+			t.Errorf("%+v: %q, %v, %v", c, got, err, problems)
 		}
 	}
 }
