@@ -37,7 +37,7 @@ type link struct {
 
 	dropsByName bool      // see DroppedByName
 	mentions    []mention // of Expr
-	hidden      []*Field  // see hiddenFieldsOf
+	named       []namedField
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -196,7 +196,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 		if side := maskedSide(kind.Name); side != nil && !masksEverything(c) {
 			l.masked = side
 		}
-		l.role, l.hidden = maskRoleOf(kind.Name, c), hiddenFieldsOf(kind.Name, c)
+		l.role, l.named = maskRoleOf(kind.Name, c), namedFieldsOf(kind.Name, c, l.assignments)
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 		l.dropsByName = kind.Name == unwrap.Name && !dropsDeletionsUnasked(c) || kind.Name == eventRouter.Name
 		if l.isExpr {

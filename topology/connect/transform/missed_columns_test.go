@@ -11,7 +11,7 @@ import (
 
 const emailUpdate = `{"before":{"em":"a@b.org","op":"x"},"after":{"em":"c@d.org","op":"y"},"op":"u","source":{}}`
 
-// Goal: a transform that is set to hide a column of a captured change, and misses it in a row, is a warning.
+// Goal: a transform that nearly names a column, or hides it in only one row, is a warning.
 func TestMissedColumns(t *testing.T) {
 	const envelope = emailUpdate
 	for _, c := range []struct {
@@ -22,13 +22,18 @@ func TestMissedColumns(t *testing.T) {
 		{"ReplaceField", "exclude", "em", envelope, true}, {"MaskPattern", "fields", "after.em", envelope, true},
 		{"MaskPattern", "fields", "before.em,after.em", envelope, false}, {"ReplaceField", "exclude", "before,after.em", envelope, false},
 		{"MaskPattern", "fields", "op,other,after", envelope, false}, {"MaskPattern", "fields", "em", `{"em":"a@b.org"}`, false},
+		{"ReplaceField", "include", "em", envelope, true}, {"ReplaceField", "renames", "em:mail", envelope, true},
+		{"Cast", "spec", "em:string", envelope, true}, {"MaskPattern", "fields", "before.EM,after.EM", envelope, true},
+		{"MaskPattern", "fields", "after.em", `{"em":"a@b.org"}`, true}, {"ReplaceField", "exclude", "EM", `{"em":"a@b.org"}`, true},
+		{"ReplaceField", "renames", "after.em:mail", envelope, false}, {"ReplaceField", "include", "op,source,before,after.em", envelope, false},
+		{"MaskPattern", "fields", "em,EM,after.em", `{"em":"a@b.org"}`, false}, {"MaskPattern", "fields", "other", `{"em":"a@b.org"}`, false},
 	} {
 		settings := connect.Config{"transforms": "m", "transforms.m.type": c.kind + "$Value", "transforms.m." + c.key: c.names}
 		chain, problems := transform.NewChain(settings, transform.BuiltIn())
 		tree, _ := data.ParseJSON([]byte(c.value))
 		_, err := chain.Apply(&connect.Record{Value: data.Value{Tree: tree}})
 		got := strings.Join(chain.TakeWarnings(), "\n")
-		if strings.Contains(got, "passed unchanged") != c.warns || err != nil || problems != nil {
+		if strings.Contains(got, "has missed") != c.warns || err != nil || problems != nil {
 			t.Errorf("%s %s: %q, %v, %v", c.kind, c.names, got, err, problems)
 		}
 	}
