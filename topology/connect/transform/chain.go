@@ -99,12 +99,15 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			return false, nil
 		}
 		missed = append(missed, l.missedColumns(value)...)
+		for i := range missed {
+			missed[i].follow(value, r.Value, l)
+		}
 		columns.follow(was, r.Value, l)
 		keys.follow(l, &before, key, value, r)
 	}
 	keys.end(r)
 	for _, m := range missed {
-		m.warnUnlessHidden(r.Value, c.links)
+		m.end(r.Value, c.links)
 	}
 	columns.rewrite(r)
 	return true, nil

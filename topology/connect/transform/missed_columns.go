@@ -5,7 +5,7 @@ package transform
 //
 //	email          in an envelope, which has before.email and after.email
 //	after.email    in a row that is unwrapped already
-//	EMAIL          if the column is email
+//	EMAIL          in a mask, if the column is email
 //	after.email    in a mask, if the chain leaves before.email readable
 
 import (
@@ -21,31 +21,40 @@ import (
 // namedField is a field of a value that a transform's settings name.
 type namedField struct {
 	*Field
-	hides bool // the transform masks or removes it
+	use fieldUse
 }
+
+// fieldUse is what a transform does with a field that it names.
+type fieldUse uint8
+
+const (
+	changesField fieldUse = iota
+	hidesField            // it masks or removes it
+	keepsField            // and removes all others
+)
 
 // namedFieldsOf takes settings that have passed the transform's New.
 func namedFieldsOf(kind string, c connect.Config, assignments []assignment) (all []namedField) {
-	add := func(hides bool, names ...string) {
+	add := func(use fieldUse, names ...string) {
 		fields, _ := fieldsOf(c, "", names...)
 		for _, f := range fields {
-			all = append(all, namedField{f, hides})
+			all = append(all, namedField{f, use})
 		}
 	}
 	switch kind {
 	case maskField.name + "$Value", maskPattern.name + "$Value":
-		add(true, c.List("fields")...)
+		add(hidesField, c.List("fields")...)
 	case replaceField.name + "$Value":
-		add(true, slices.Concat(c.List("exclude"), c.List("blacklist"))...)
-		add(false, slices.Concat(c.List("include"), c.List("whitelist"))...)
+		add(hidesField, slices.Concat(c.List("exclude"), c.List("blacklist"))...)
+		add(keepsField, slices.Concat(c.List("include"), c.List("whitelist"))...)
 		for _, pair := range c.List("renames") {
 			from, _, _ := strings.Cut(pair, ":")
-			add(false, strings.TrimSpace(from))
+			add(changesField, strings.TrimSpace(from))
 		}
 	default:
 		for _, a := range assignments {
 			if isCopy := a.from != nil; !isCopy { // a copy may be meant to lift a column out of its row
-				all = append(all, namedField{a.to, false})
+				all = append(all, namedField{a.to, changesField})
 			}
 		}
 	}
@@ -57,7 +66,8 @@ type missedColumn struct {
 	by    *link
 	named namedField
 	in    data.Value // that the link has got
-	path  []string
+	path  []string   // there
+	now   []string   // in the record's value after the steps so far; nil once it is gone
 }
 
 // missedColumns takes the value that the step of l has got.
@@ -77,25 +87,25 @@ func (l *link) missedColumns(v data.Value) (missed []missedColumn) {
 		if hasRow {
 			column = column[1:]
 		}
-		if needsBothRows := isEnvelope && hasRow && f.hides; !needsBothRows && (exists || isEnvelope && hasRow) {
+		if needsBothRows := isEnvelope && hasRow && f.use == hidesField; !needsBothRows && (exists || isEnvelope && hasRow) {
 			continue
 		}
 		for _, row := range rows {
-			if path := pathInAnyCase(v, slices.Concat(row, column)); path != nil && !l.names(v, path) {
-				missed = append(missed, missedColumn{l, f, v, path})
+			if path := filledPath(v, slices.Concat(row, column), f.use == hidesField); path != nil && !l.names(v, path, f.use) {
+				missed = append(missed, missedColumn{l, f, v, path, path})
 			}
 		}
 	}
 	return missed
 }
 
-// pathInAnyCase returns nil if there is no such field, or if it is null.
-func pathInAnyCase(v data.Value, path []string) []string {
+// filledPath returns a path as v spells it, or nil if there is no such field or it is null.
+func filledPath(v data.Value, path []string, inAnyCase bool) []string {
 	tree := v.Tree
 	for i, step := range path {
 		members, _ := tree.(data.Object)
 		at := index(members, step)
-		if at < 0 {
+		if at < 0 && inAnyCase {
 			at = slices.IndexFunc(members, func(m data.Member) bool { return strings.EqualFold(m.Name, step) })
 		}
 		if at < 0 || members[at].Value == nil {
@@ -106,30 +116,40 @@ func pathInAnyCase(v data.Value, path []string) []string {
 	return path
 }
 
-// names reports whether l names the field at path, or one that contains it.
-func (l *link) names(v data.Value, path []string) bool {
+// names reports whether l names the field at path, or one that contains it, for a use.
+func (l *link) names(v data.Value, path []string, use fieldUse) bool {
 	return slices.ContainsFunc(l.named, func(f namedField) bool {
 		named := f.in(v)
-		return len(named) <= len(path) && slices.Equal(named, path[:len(named)])
+		return f.use == use && len(named) <= len(path) && slices.Equal(named, path[:len(named)])
 	})
 }
 
-// isHiddenIn takes the result of the chain, whose other links may have hidden the column before or after this one.
-func (m missedColumn) isHiddenIn(result data.Value, links []link) bool {
-	path := m.path
-	if row := unwrappedRow(m.in, result); row != "" && row == path[0] {
-		path = path[1:]
+// follow takes the column through the step of l, which has made is of was.
+func (m *missedColumn) follow(was, is data.Value, l *link) {
+	switch {
+	case m.now == nil:
+	case l.moves != nil:
+		m.now = l.moves(was, m.now)
+	case len(m.now) > 1 && unwrappedRow(was, is) == m.now[0]:
+		m.now = m.now[1:]
 	}
-	was, _ := treeAt(m.in, m.path)
-	is, _ := treeAt(result, path)
-	_, isEnvelope := change.Of(m.in)
-	masks := func(l link) bool { return l.role == masksValue && l.names(m.in, m.path) } // a pattern need not match
-	return !sameTree(was, is) || isEnvelope && slices.ContainsFunc(links, masks)
 }
 
-func (m missedColumn) warnUnlessHidden(result data.Value, links []link) {
-	if !m.named.hides || !m.isHiddenIn(result, links) {
-		m.by.warn(fmt.Sprintf("it names %.100q, and so has missed the field %.100q: name that exactly. A captured column is before.NAME and "+
-			"after.NAME until Unwrap has run, and NAME from then on", m.named.name, strings.Join(m.path, ".")))
+// hasPassed takes the result of the chain, whose other links may have dealt with the column before or after this one.
+func (m *missedColumn) hasPassed(result data.Value, links []link) bool {
+	was, _ := treeAt(m.in, m.path)
+	is, _ := treeAt(result, m.now)
+	_, isEnvelope := change.Of(m.in)
+	masks := func(l link) bool { return l.role == masksValue && l.names(m.in, m.path, hidesField) } // a pattern need not match
+	isMasked := isEnvelope && m.named.use == hidesField && slices.ContainsFunc(links, masks)
+	return m.now != nil && sameTree(was, is) && !isMasked
+}
+
+// end warns if the chain has dropped a column that it should keep, or has left another one unchanged.
+func (m *missedColumn) end(result data.Value, links []link) {
+	if m.named.use == keepsField || m.hasPassed(result, links) {
+		m.by.warn(fmt.Sprintf("it names %.100q, and so has missed the field %.100q: run Unwrap first, and name the column exactly. Without "+
+			"Unwrap, a captured column is before.NAME and after.NAME, and a sink also needs op and source",
+			m.named.name, strings.Join(m.path, ".")))
 	}
 }

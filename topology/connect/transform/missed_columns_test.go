@@ -27,6 +27,7 @@ func TestMissedColumns(t *testing.T) {
 		{"MaskPattern", "fields", "after.em", `{"em":"a@b.org"}`, true}, {"ReplaceField", "exclude", "EM", `{"em":"a@b.org"}`, true},
 		{"ReplaceField", "renames", "after.em:mail", envelope, false}, {"ReplaceField", "include", "op,source,before,after.em", envelope, false},
 		{"MaskPattern", "fields", "em,EM,after.em", `{"em":"a@b.org"}`, false}, {"MaskPattern", "fields", "other", `{"em":"a@b.org"}`, false},
+		{"ReplaceField", "renames", "EM:em", `{"em":"a@b.org"}`, false},
 	} {
 		settings := connect.Config{"transforms": "m", "transforms.m.type": c.kind + "$Value", "transforms.m." + c.key: c.names}
 		chain, problems := transform.NewChain(settings, transform.BuiltIn())
@@ -47,6 +48,7 @@ func TestMissedColumnsInChains(t *testing.T) {
 	}{
 		{"after.em", "ReplaceField$Value", "exclude", "before", false}, {"after.em", "MaskField$Value", "fields", "before.em", false},
 		{"after.em", "Unwrap", "negate", "false", false}, {"em", "Unwrap", "negate", "false", true},
+		{"em", "Flatten$Value", "delimiter", "_", true}, {"em", "ReplaceField$Value", "renames", "after.em:mail,before.em:mail", true},
 	} {
 		chain, problems := transform.NewChain(connect.Config{
 			"transforms": "m,n", "transforms.m.type": "MaskPattern$Value", "transforms.m.fields": c.masked,
@@ -57,5 +59,17 @@ func TestMissedColumnsInChains(t *testing.T) {
 		if got := chain.TakeWarnings(); len(got) > 0 != c.warns || err != nil || problems != nil {
 			t.Errorf("%+v: %q, %v, %v", c, got, err, problems)
 		}
+	}
+}
+
+// Goal: a row that is included does not count as having its column excluded.
+func TestMissedColumnInIncludedRow(t *testing.T) {
+	chain, _ := transform.NewChain(connect.Config{
+		"transforms": "r", "transforms.r.type": "ReplaceField$Value", "transforms.r.exclude": "em",
+		"transforms.r.include": "op,source,before,after",
+	}, transform.BuiltIn())
+	tree, _ := data.ParseJSON([]byte(emailUpdate))
+	if _, err := chain.Apply(&connect.Record{Value: data.Value{Tree: tree}}); err != nil || len(chain.TakeWarnings()) == 0 {
+		t.Errorf("no warning; error %v", err)
 	}
 }
