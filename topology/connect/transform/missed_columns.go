@@ -5,7 +5,7 @@ package transform
 //
 //	email          in an envelope, which has before.email and after.email
 //	after.email    in a row that is unwrapped already
-//	EMAIL          in a mask, if the column is email
+//	EMAIL          in a mask or a list of fields, if the column is email
 //	after.email    in a mask, if the chain leaves before.email readable
 
 import (
@@ -91,7 +91,7 @@ func (l *link) missedColumns(v data.Value) (missed []missedColumn) {
 			continue
 		}
 		for _, row := range rows {
-			if path := filledPath(v, slices.Concat(row, column), f.use == hidesField); path != nil && !l.names(v, path, f.use) {
+			if path := filledPath(v, slices.Concat(row, column), f.use != changesField); path != nil && !l.names(v, path, f.use) {
 				missed = append(missed, missedColumn{l, f, v, path, path})
 			}
 		}
@@ -142,7 +142,8 @@ func (m *missedColumn) hasPassed(result data.Value, links []link) bool {
 	_, isEnvelope := change.Of(m.in)
 	masks := func(l link) bool { return l.role == masksValue && l.names(m.in, m.path, hidesField) } // a pattern need not match
 	isMasked := isEnvelope && m.named.use == hidesField && slices.ContainsFunc(links, masks)
-	return m.now != nil && sameTree(was, is) && !isMasked
+	isOnlyCast := textOf(was) != "" && textOf(was) == textOf(is)
+	return m.now != nil && (sameTree(was, is) || isOnlyCast) && !isMasked
 }
 
 // end warns if the chain has dropped a column that it should keep, or has left another one unchanged.

@@ -27,7 +27,7 @@ func TestMissedColumns(t *testing.T) {
 		{"MaskPattern", "fields", "after.em", `{"em":"a@b.org"}`, true}, {"ReplaceField", "exclude", "EM", `{"em":"a@b.org"}`, true},
 		{"ReplaceField", "renames", "after.em:mail", envelope, false}, {"ReplaceField", "include", "op,source,before,after.em", envelope, false},
 		{"MaskPattern", "fields", "em,EM,after.em", `{"em":"a@b.org"}`, false}, {"MaskPattern", "fields", "other", `{"em":"a@b.org"}`, false},
-		{"ReplaceField", "renames", "EM:em", `{"em":"a@b.org"}`, false},
+		{"ReplaceField", "include", "EM", `{"em":"a@b.org"}`, true}, {"ReplaceField", "renames", "EM:em", `{"em":"a@b.org"}`, false},
 	} {
 		settings := connect.Config{"transforms": "m", "transforms.m.type": c.kind + "$Value", "transforms.m." + c.key: c.names}
 		chain, problems := transform.NewChain(settings, transform.BuiltIn())
