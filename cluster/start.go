@@ -231,7 +231,7 @@ func (m *Member) startBackgroundWork(context.Context) error {
 // startSampler starts the live feed. It comes last, because it reads every other service.
 func (m *Member) startSampler() {
 	m.sampler.Start(sampler.Config{
-		Self: m.id.member, ClusterID: m.id.cluster, Metadata: m.id.metadata,
+		Self: m.id.member, ClusterID: m.id.cluster, Metadata: m.id.metadata, BackupAdvisories: m.backups.Advisories,
 		Table: m.table.Load, Spans: m.storage.Log.Spans, Replicas: m.directory.LocalReplicas, Directory: locator{m},
 		Broker: m.broker, Caller: own.Who, System: m.system, Fanout: m.fanout, Metrics: m.metrics, Traffic: m.traffic,
 		Cluster: m.cluster, Apps: m.apps.Reports, Jobs: m.jobService.Sample, Connect: m.connect, Warnings: m.status.Warnings, SQL: m.sql,

@@ -73,6 +73,18 @@ func UnrestorableBackup(reports []placement.BackupReport) (_ Check, found bool) 
 	return Check{}, false
 }
 
+// AbandonedBackup names the last backup of a cluster whose location a new, empty one has taken. That one works, so the level is Well.
+func AbandonedBackup(id string, cut time.Time) Check {
+	return Check{
+		Name: "origin",
+		Says: fmt.Sprintf("this cluster began empty, although backup.url has backup %s, as of %s, of an earlier cluster", id,
+			cut.UTC().Format(time.RFC3339)),
+		Remedy: "if that cluster has lost its disks, restore it into new nodes with `millstream backup restore URL --data DIR --id " + id +
+			"` (in Helm: a new release with restore.url and restore.id); otherwise give this cluster its own backup.url, or delete " +
+			"the other's backups with `millstream backup prune URL --id ID`, and then restart the nodes",
+	}
+}
+
 // unrestorableRemedy advises a deletion only for the one backup that is known to have lost an object.
 func unrestorableRemedy(v placement.BackupVerification) string {
 	switch v.Cause {

@@ -76,6 +76,15 @@ func listIDs(ctx context.Context, store objectstore.Store) (ids []string, _ erro
 	return slices.Compact(ids), nil
 }
 
+// NewestID returns the id of the newest backup that a location lists, or none. It reads no manifest.
+func NewestID(ctx context.Context, store objectstore.Store) (string, error) {
+	ids, err := listIDs(ctx, store)
+	if len(ids) == 0 {
+		return "", err
+	}
+	return ids[len(ids)-1], nil
+}
+
 // Open reads the manifest of a backup, or of the newest for an empty id. It never falls back to an older one. Errors:
 // fault.ResourceNotFound without such a backup, fault.InvalidRequest if unrelated clusters have a newest one, those of the store.
 func Open(ctx context.Context, store objectstore.Store, id string) (m *Manifest, err error) {

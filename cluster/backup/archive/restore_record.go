@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/state/objectstore"
 )
@@ -18,7 +20,7 @@ const restoreRecordText = "A cluster with this backup.url began with this restor
 func restoreKey(id string) string { return restoresDir + cmp.Or(id, "newest") }
 
 // RestoreRecords returns the URLs of the records that the location has for these backups, by id. An empty id stands for a request for
-// the newest.
+// the newest. That may repeat any restore, so it finds all records.
 func RestoreRecords(ctx context.Context, store objectstore.Store, ids ...string) (map[string]string, error) {
 	urls := map[string]string{}
 	for _, id := range ids {
@@ -27,6 +29,17 @@ func RestoreRecords(ctx context.Context, store objectstore.Store, ids ...string)
 			urls[id] = store.URL(restoreKey(id))
 		case !errors.Is(err, objectstore.ErrNotFound):
 			return nil, err
+		}
+	}
+	if !slices.Contains(ids, "") {
+		return urls, nil
+	}
+	for o, err := range store.List(ctx, restoresDir) {
+		if err != nil {
+			return nil, err
+		}
+		if id := strings.TrimPrefix(o.Key, restoresDir); manifestPattern.MatchString(manifestKey(id)) {
+			urls[id] = store.URL(o.Key)
 		}
 	}
 	return urls, nil

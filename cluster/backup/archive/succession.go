@@ -2,11 +2,8 @@ package archive
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/state/objectstore"
@@ -62,11 +59,7 @@ func (m *Manifest) Successor(ctx context.Context, store objectstore.Store, named
 
 // succeeds relies on two facts: a restore or a recovery begins the cluster's id with its time, and only those two keep topic ids.
 func (m *Manifest) succeeds(before *Manifest) bool {
-	id, err := base64.RawURLEncoding.DecodeString(m.Table.ClusterID)
-	if err != nil || len(id) != clusterIDBytes {
-		return false
-	}
-	if restored := time.UnixMilli(int64(binary.BigEndian.Uint64(id) >> 16)); restored.Before(before.Time) || restored.After(m.Time) {
+	if restored, ok := timeOfID(m.Table.ClusterID); !ok || restored.Before(before.Time) || restored.After(m.Time) {
 		return false
 	}
 	return m.sharesTopic(before) || len(before.Topics) == 0

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/backup"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -64,7 +65,8 @@ type Service struct {
 	failedRun   atomic.Pointer[failedRun] // nil unless the last scheduled backup has failed
 	failedPrune atomic.Pointer[failedRun] // likewise for the prune after it
 
-	verified atomic.Pointer[placement.BackupVerification] // nil unless this node verifies
+	verified  atomic.Pointer[placement.BackupVerification] // nil unless this node verifies
+	abandoned atomic.Pointer[health.Check]                 // nil unless findAbandoned has found a backup
 
 	mu       sync.Mutex // also orders running.Go before Close
 	sessions map[kind]*session
@@ -80,6 +82,9 @@ func Start(p Ports) *Service {
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	p.Nodes.Offer(requestName, s.serve)
 	p.Nodes.Offer(activityName, func(context.Context, []byte) ([]byte, error) { return json.Marshal(s.activity.snapshot()) })
+	if p.Config.URL != "" {
+		s.running.Go(s.findAbandoned)
+	}
 	if p.Config.Interval > 0 {
 		s.running.Go(s.schedule)
 		if p.Config.VerifyRate >= 0 {

@@ -140,6 +140,9 @@ func (l *Sampler) Advisories(ctx context.Context, losses []broker.Loss, visible 
 	defer cancel()
 	checks = slices.Concat(pauseChecks(all.Paused, l.c.HideErrors), missedChecks(all.Missed, visible), ofMirrors,
 		streamChecks(all.Streams, visible))
+	if l.c.BackupAdvisories != nil {
+		checks = append(checks, l.c.BackupAdvisories()...)
+	}
 	say := func(name, says, remedy string) {
 		checks = append(checks, health.Check{Name: name, Says: says, Remedy: remedy})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/cluster/internal/jobs"
 	"github.com/millstream-io/millstream/cluster/internal/repair"
 	"github.com/millstream-io/millstream/cluster/internal/streams"
@@ -74,7 +75,8 @@ type Config struct {
 
 	Streams *streams.Host // it may be nil
 
-	FailedWrites func() []repair.FailedWrite // it may be nil
+	FailedWrites     func() []repair.FailedWrite // it may be nil
+	BackupAdvisories func() []health.Check       // it may be nil
 
 	ReplicaKinds []string // the actor kinds that are named after a replica's id
 	HideErrors   bool     // clients authenticate, so a connector's errors are for its owner only

@@ -37,6 +37,8 @@ const (
 	receiptName  = "restored.txt"
 	recordedName = "restore-recorded.txt" // names the backup.url that has the records of the receipt's restore
 	joinsReport  = "nothing is restored here: this node gets its data from the cluster that it joins\n"
+
+	earlierURLHint = "if that cluster has had another " + backupURLKey + ", a newer backup may be there"
 )
 
 func (s *shell) restoreIfNew(c *urfave.Context, source backup.Source) error {
@@ -195,31 +197,37 @@ func (s *shell) checkFirstRestore(ctx context.Context, c *urfave.Context, id, ow
 			because("this data was restored before: %s has backup %s, as of %s, of a related cluster whose changes backup %s, as of %s, lacks",
 				own.URL(""), later.ID, later.Time.Format(time.RFC3339), wanted.ID, wanted.Time.Format(time.RFC3339)).
 			hint("if that cluster was a rehearsal, or to go back on purpose, give the nodes another %s; to continue it, restore %s with --id %s "+
-				"(in Helm: restore.url and restore.id)", backupURLKey, own.URL(""), later.ID)
+				"(in Helm: restore.url and restore.id); %s", backupURLKey, own.URL(""), later.ID, earlierURLHint)
 	}
 	records, err := archive.RestoreRecords(ctx, own, id, wanted.ID)
 	if err != nil {
 		return backupFailed(c, unread, err)
 	}
-	if len(records) == 0 {
+	if len(records) > 0 {
+		return refuseRecorded(wanted, records)
+	}
+	if id == "" {
 		return nil
 	}
-	return refuseRecorded(wanted, records)
+	if newest, _ := archive.NewestID(ctx, source); newest > id { // ids begin with their time; a restore by id needs no listing
+		s.notef("restoring backup %s as requested, although %s has the newer backup %s", id, source.URL(""), newest)
+	}
+	return nil
 }
 
-// refuseRecorded explains the records that forbid a restore. Without one of the wanted backup, only a request for the newest is repeated.
+// refuseRecorded explains the records that forbid a restore. Without one of the wanted backup, naming it is enough.
 func refuseRecorded(wanted *archive.Manifest, records map[string]string) error {
 	what := "this restore"
 	remedy := fmt.Sprintf("to restore once more, give the nodes another %s, or delete what is named above unless the bucket is locked; "+
 		"for another backup, name it with --id", backupURLKey)
 	if records[wanted.ID] == "" {
-		what = "a restore without --id"
+		what = "a restore"
 		remedy = "the newest backup has no such record: to restore it, name it with --id " + wanted.ID
 	}
 	return fail(exitConflict, notRestored).
 		because("%s was done before, as recorded in %s, and backup %s, as of %s, may lack what that cluster has written",
 			what, strings.Join(slices.Sorted(maps.Values(records)), " and "), wanted.ID, wanted.Time.Format(time.RFC3339)).
-		hint("bring back that cluster's volumes if you can; %s (in Helm: restore.id)", remedy)
+		hint("bring back that cluster's volumes if you can; %s (in Helm: restore.id); %s", remedy, earlierURLHint)
 }
 
 // repeatReport prints the report of a receipt, and fails unless there is one for the request with this id.
@@ -236,10 +244,11 @@ func (s *shell) repeatReport(receipt, id string, request func(id string) string)
 		fmt.Fprint(s.Stdout, "the node keeps its data. At its first start:\n", report)
 		return nil
 	}
-	origin := "that did not begin with a restore"
+	origin, toKeep := "that did not begin with a restore", "start the node without this restore"
 	if earlier != "" {
 		origin = "that began with another restore: " + printable(earlier)
+		toKeep = "go back to those options (in Helm: the earlier values under restore), which also guard against the loss of all volumes"
 	}
 	return fail(exitFailure, notRestored).because("%s holds the data of a node %s", filepath.Dir(receipt), origin).
-		hint("to keep that data, start the node without this restore; to restore, give all nodes empty directories, as a new release does")
+		hint("to keep that data, %s; to restore, give all nodes empty directories, as a new release does", toKeep)
 }

@@ -121,7 +121,7 @@ func TestRestoreIfNew(t *testing.T) {
 	}
 	restore("--data", data, "--id", all[0].ID).must(t, exitOK) // the newest, which it has restored
 	restore("--data", data, "--id", all[0].ID, "--local").must(t, exitFailure)
-	restore("--data", data, "--id", "other").must(t, exitFailure).says(t, "began with another restore", "empty directories")
+	restore("--data", data, "--id", "other").must(t, exitFailure).says(t, "began with another restore", "earlier values", "empty directories")
 	restore("--data", data, "--exclude", "logs").must(t, exitFailure).says(t, "began with another restore")
 	restore("--data", original).must(t, exitFailure).says(t, "did not begin with a restore")
 	restore("--data", data, "--nodes", "a:7080").must(t, exitUsage).says(t, "the others join it")
@@ -240,7 +240,7 @@ func TestRestoreIfNewHappensOnce(t *testing.T) {
 		restore("", own).must(t, exitConflict).says(t, record, filepath.Join(records, "newest"))
 
 		newer := backUp()
-		restore("", own).must(t, exitConflict).says(t, "a restore without --id was done before", "name it with --id "+newer)
+		restore("", own).must(t, exitConflict).says(t, "a restore was done before", "name it with --id "+newer)
 		restore(newer, own).must(t, exitOK)
 	}
 	restore("", "").must(t, exitUsage).says(t, "MILLSTREAM_BACKUP_URL")

@@ -15,12 +15,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// advisoryChecks are warnings that do not change the exit code.
+var advisoryChecks = []string{"workers", "connector", "query", "readers", "files", "application", "queue", "stream", "mirror", "origin"}
+
 func (s *shell) clusterHealthCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "health", Usage: "check that everything works, and that any one node may fail now",
-		Description: "The exit code is 0 (well), 1 (it works, but tolerates fewer failures than usual) or 2 (something is unavailable).",
-		Flags:       []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
-		Action:      s.clusterHealth,
+		Description: "The exit code is 0 (well), 1 (it works, but tolerates fewer failures than usual) or 2 (something is unavailable).\n" +
+			"Warnings that leave the cluster itself well, as of connectors, queries and applications, do not change it: read them too.",
+		Flags:  []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
+		Action: s.clusterHealth,
 	}
 }
 
@@ -48,7 +52,7 @@ func healthOf(s client.ClusterState) []check {
 		level := health.Level(min(max(k.Level, int(health.Well)), int(health.Bad)))
 		found := check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)}
 		// It does not affect the cluster's service: its level is that of the cluster, which decides the exit code.
-		if slices.Contains([]string{"workers", "connector", "query", "readers", "files", "application", "queue", "stream", "mirror"}, k.Name) {
+		if slices.Contains(advisoryChecks, k.Name) {
 			found.State, found.advisory = checkWarn, true
 		}
 		e.checks = append(e.checks, found)

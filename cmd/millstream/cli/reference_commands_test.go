@@ -35,6 +35,7 @@ func TestReferenceOfCommands(t *testing.T) {
 	}
 	p.Table("code, meaning", codes)
 	p.Paragraph("`doctor` and `cluster health` have their own codes: 0 for healthy, 1 for warnings, 2 for damage or unavailability.\n" +
+		"`cluster health` exits with 0 despite warnings that leave the cluster itself well, as of connectors, queries and applications.\n" +
 		"`cluster drain`, `undrain`, `remove` and `replace` exit with 1, not 3, for a node that does not exist.\n" +
 		"[Errors](errors.md) has the exit code for each error of a node.")
 
