@@ -80,8 +80,8 @@ func AbandonedBackup(id string, cut time.Time) Check {
 		Says: fmt.Sprintf("this cluster began empty, although backup.url has backup %s, as of %s, of an earlier cluster", id,
 			cut.UTC().Format(time.RFC3339)),
 		Remedy: "if that cluster has lost its disks, restore it into new nodes with `millstream backup restore URL --data DIR --id " + id +
-			"` (in Helm: a new release with restore.url and restore.id); otherwise give this cluster its own backup.url, or delete " +
-			"the other's backups with `millstream backup prune URL --id ID`, and then restart the nodes",
+			"` (in Helm: a new release with restore.url and restore.id); otherwise give this cluster its own backup.url, and restart " +
+			"the nodes. Only if the other cluster is gone for good, you can instead delete its backups with `millstream backup prune URL --id ID`",
 	}
 }
 

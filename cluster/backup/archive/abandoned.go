@@ -37,8 +37,10 @@ func Abandoned(ctx context.Context, store objectstore.Store, t *placement.Table,
 	if err != nil || last == nil {
 		return nil, err
 	}
-	if related := last.Table.ClusterID == t.ClusterID || last.sharesTopic(&Manifest{Table: t}); related {
-		return nil, nil
+	// A cluster of 0.3.0 does not know its first backup, and may share the location with one that has made the newest.
+	isRelated := func(m *Manifest) bool { return m.Table.ClusterID == t.ClusterID || m.sharesTopic(&Manifest{Table: t}) }
+	if related, err := newestMatch(ctx, store, ids[:at], isRelated); err != nil || related != nil {
+		return nil, err
 	}
 	later, err := newestMatch(ctx, store, ids[at:], func(m *Manifest) bool { return m.Table.ClusterID == last.Table.ClusterID })
 	if err != nil || later != nil {

@@ -51,7 +51,11 @@ func TestHealthAfterLossOfAllDisks(t *testing.T) {
 	backupOf(t, m)
 	last := backupOf(t, m)
 	stop(m)
-	c.DataDir = t.TempDir()
+	for mayLookRestored := true; mayLookRestored; stop(m) { // the id of a restored cluster begins with its time, and so with an A
+		c.DataDir = t.TempDir()
+		m = clustertest.Start(t, c)
+		mayLookRestored = strings.HasPrefix(m.ClusterID(), "A")
+	}
 	for range 2 {
 		m = clustertest.Start(t, c)
 		clustertest.Await(t, "the warning", func() bool {
