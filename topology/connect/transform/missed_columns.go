@@ -142,7 +142,8 @@ func (m *missedColumn) hasPassed(result data.Value, links []link) bool {
 	_, isEnvelope := change.Of(m.in)
 	masks := func(l link) bool { return l.role == masksValue && l.names(m.in, m.path, hidesField) } // a pattern need not match
 	isMasked := isEnvelope && m.named.use == hidesField && slices.ContainsFunc(links, masks)
-	isOnlyCast := textOf(was) != "" && textOf(was) == textOf(is)
+	wantsCast := slices.ContainsFunc(m.by.assignments, func(a assignment) bool { return a.reads && !m.by.isExpr })
+	isOnlyCast := !wantsCast && textOf(was) != "" && textOf(was) == textOf(is)
 	return m.now != nil && (sameTree(was, is) || isOnlyCast) && !isMasked
 }
 
