@@ -108,7 +108,11 @@ func TestWebSocketAsNATSServer(t *testing.T) {
 				s.checkCore(ctx, t)
 				s.checkJetStream(ctx, t)
 				s.checkHandshake(ctx, t)
-				if _, err := s.dial(s.url, nats.UserInfo("admin", "wrong")); k != nil && !errors.Is(err, nats.ErrAuthorization) {
+				_, err := s.dial(s.url, nats.UserInfo("admin", "wrong"))
+				for name == "nats-server" && errors.Is(err, nats.ErrTLS) && ctx.Err() == nil { // it may close while the client still writes
+					_, err = s.dial(s.url, nats.UserInfo("admin", "wrong"))
+				}
+				if k != nil && !errors.Is(err, nats.ErrAuthorization) {
 					t.Errorf("with a wrong password: %v", err)
 				}
 			})
