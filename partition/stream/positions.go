@@ -71,7 +71,7 @@ type position struct {
 	Filters   []string  `json:"filters,omitempty"`   // of its source; none if they are unknown
 	Added     time.Time `json:"added,omitzero"`      // when its source was last added
 	Replace   bool      `json:"replace,omitempty"`   // it has read nothing since then, and may replace a removed source
-	Succeeded bool      `json:"succeeded,omitempty"` // it is retired, and another source has taken over its subjects
+	Succeeded bool      `json:"succeeded,omitempty"` // it is retired, and another source has taken over some of its subjects
 
 	// See holes.go.
 	Loss     uint64        `json:"loss,omitempty"`   // the number of the last one that it has looked at

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
@@ -27,26 +26,65 @@ func (p *position) sharesSubjects(other *position) bool {
 	return len(p.Filters) == 0 || len(other.Filters) == 0
 }
 
-// predecessors returns the positions that an added source answers for, unless they have had a successor: those of its origin that were
-// removed when it was added, and the last that have read any of its subjects. Earlier ones are outdated by those.
-func (c *Core) predecessors(f *feed) []*position {
-	var removed []*position
-	var lastRead time.Time
+// subjects returns the filters of a position, or the one that matches all.
+func (p *position) subjects() []string {
+	if len(p.Filters) == 0 {
+		return []string{">"}
+	}
+	return p.Filters
+}
+
+func (p *position) hasOriginOf(other *position) bool {
+	return p.Stream == other.Stream || !p.Origin.IsZero() && p.Origin == other.Origin
+}
+
+// outdates reports whether p has gone on reading after a position was removed. One that still reads counts only once the removed one has
+// had a successor, since it may copy the same messages under other subjects.
+func (p *position) outdates(removed *position) bool {
+	if removed.Succeeded {
+		return !p.isUntried() && (p.Retired.IsZero() || p.Retired.After(removed.Retired))
+	}
+	return !p.Replace && p.Retired.After(removed.Retired)
+}
+
+// predecessors returns the positions that an added source answers for.
+func (c *Core) predecessors(f *feed) (all []*position) {
 	for _, id := range slices.Sorted(maps.Keys(c.positions.byID)) {
-		p := c.positions.byID[id]
-		isOfOrigin := p.Stream == f.Stream || !p.Origin.IsZero() && p.Origin == f.Origin
-		if p.Retired.IsZero() || !isOfOrigin {
-			continue
-		}
-		if removed = append(removed, p); !p.Replace && p.sharesSubjects(f.position) && p.Retired.After(lastRead) {
-			lastRead = p.Retired
+		if p := c.positions.byID[id]; c.answersFor(f, p) {
+			all = append(all, p)
 		}
 	}
-	return slices.DeleteFunc(removed, func(p *position) bool {
-		gaveWay := !p.Retired.Before(f.Added)
-		readLast := p.sharesSubjects(f.position) && !p.Retired.Before(lastRead)
-		return p.Succeeded || !gaveWay && !readLast
-	})
+	return all
+}
+
+// answersFor reports whether p was removed from a feed's origin when that was added, or was the last to read any of its subjects.
+// If the sources of "us" and later of "eu" are removed, one of ">" answers for both.
+func (c *Core) answersFor(f *feed, p *position) bool {
+	if p.Retired.IsZero() || !p.hasOriginOf(f.position) {
+		return false
+	}
+	if gaveWay := !p.Retired.Before(f.Added); gaveWay && !p.Succeeded {
+		return true
+	}
+	for _, former := range p.subjects() {
+		for _, present := range f.subjects() {
+			if nats.Overlap(former, present) && !c.hasLaterReader(f, p, former, present) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// hasLaterReader reports whether a position that outdates p covers one of two filters, and so the subjects that they share.
+func (c *Core) hasLaterReader(f *feed, p *position, a, b string) bool {
+	covers := func(filter string) bool { return nats.Covers(filter, a) || nats.Covers(filter, b) }
+	for _, later := range c.positions.byID {
+		if later.outdates(p) && later.hasOriginOf(f.position) && slices.ContainsFunc(later.subjects(), covers) {
+			return true
+		}
+	}
+	return false
 }
 
 // replacedBy returns a feed's predecessors in its present origin, and all removed sources there with another queue, since the feed may
@@ -116,20 +154,17 @@ func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 	}
 }
 
-// succeed ends a feed's takeover. A predecessor is used up only by a source with some of its subjects, and only when its last successor
-// has responded, since one source may be replaced by several.
+// succeed ends a feed's takeover. A predecessor has had a successor only in a source with some of its subjects, and only when the last of
+// them has responded, since one source may be replaced by several.
 func (c *Core) succeed(f *feed) {
 	f.Replace = false
 	c.positions.touch(f.position)
-	var awaited []*position
-	predecessors := c.predecessors(f)
-	for _, other := range c.sourcing.feeds {
-		if other.Replace && len(predecessors) > 0 {
-			awaited = append(awaited, c.predecessors(other)...)
+	for _, p := range c.predecessors(f) {
+		if p.Succeeded { // its reports are passed on already
+			continue
 		}
-	}
-	for _, p := range predecessors {
-		if c.keepReports(f, p); p.sharesSubjects(f.position) && !slices.Contains(awaited, p) {
+		awaits := func(other *feed) bool { return other.Replace && c.answersFor(other, p) }
+		if c.keepReports(f, p); p.sharesSubjects(f.position) && !slices.ContainsFunc(c.sourcing.feeds, awaits) {
 			p.Succeeded = true
 			c.positions.touch(p)
 		}

@@ -189,6 +189,21 @@ func TestSourceSucceedsOwnSubjects(t *testing.T) {
 	}
 }
 
+// Goal: a wider source answers for each of its subjects, whichever source has read it last. Method: "s.k" is dropped from the sources,
+// by a removal or a narrower filter, and gets a record. That is purged or not. Then the remaining source is widened.
+func TestWidenedSourceAnswersForEachSubject(t *testing.T) {
+	other := config.StreamSource{Name: "a", Filter: "s.other"}
+	for _, first := range [][]config.StreamSource{{filteredA, other}, sourceOfA.Sources} {
+		for request, report := range map[any]string{Purge{}: "has removed up to 2 messages", Describe{}: ""} {
+			s := caughtUp(config.Stream{Sources: first})
+			s.whileDown(func(*world) {}, other)
+			s.whileDown(removing(Describe{}), other)
+			s.whileDown(func(origin *world) { origin.ask(request) }, config.StreamSource{Name: "a", Filter: "s.>"})
+			s.reports(t, report)
+		}
+	}
+}
+
 // Goal: a source that was removed long ago causes no false alarm. Method: one of two is removed, with the other's subjects or not. The
 // other copies more records, which are purged, and is then changed.
 func TestChangedSourceIgnoresEarlierRemoval(t *testing.T) {
