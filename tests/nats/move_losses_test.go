@@ -38,10 +38,10 @@ func TestMoveExhausted(t *testing.T) {
 }
 
 // Goal: deletions are copied before the promotion, and reported after it, also if the source does not list them; so is an erasure here.
-// Method: a subject whose messages replace each other a million times, behind one that stays.
+// Method: a subject whose messages replace each other a million times, behind one that stays. With max_age, the counts prove nothing.
 func TestMoveWithManyGaps(t *testing.T) {
 	m := newMove(t, 1)
-	s := m.there.newStream(jetstream.StreamConfig{Name: "s", Storage: jetstream.MemoryStorage, MaxMsgsPerSubject: 1})
+	s := m.there.newStream(jetstream.StreamConfig{Name: "s", Storage: jetstream.MemoryStorage, MaxMsgsPerSubject: 1, MaxAge: time.Hour})
 	m.there.send("s.first", "")
 	for m.there.send("s.often", "") < 1_001_000 {
 		for range 5000 {
@@ -55,8 +55,18 @@ func TestMoveWithManyGaps(t *testing.T) {
 	m.there.ok(s.DeleteMsg(t.Context(), deleted))
 	m.here.until("the deletion is copied", func() bool { return m.here.state(m.here.named("s")).Msgs == 3 })
 	m.here.ok(m.here.named("s").SecureDeleteMsg(t.Context(), deleted+1))
-	m.awaitStatus("the copy lacks messages")
+	m.awaitStatus(fmt.Sprint("the copy lacks the message with sequence ", deleted+1))
 	m.there.ok(s.DeleteMsg(t.Context(), deleted+1))
+	m.awaitStatusWithout("the copy lacks")
+
+	erased, hiding := m.there.send("s.erased", ""), m.there.send("s.hiding", "")
+	m.here.until("both are copied", func() bool { return m.here.state(m.here.named("s")).LastSeq == hiding })
+	m.pause()
+	m.here.ok(m.here.named("s").SecureDeleteMsg(t.Context(), erased))
+	m.there.ok(s.DeleteMsg(t.Context(), hiding))
+	m.says(0, "mirror resume old")
+	m.awaitStatus(fmt.Sprint("the copy lacks the message with sequence ", erased))
+	m.there.ok(s.DeleteMsg(t.Context(), erased))
 	m.says(0, "mirror promote old")
 	m.here.sameAs(m.there, "s")
 	m.there.ok(s.DeleteMsg(t.Context(), deleted-1))

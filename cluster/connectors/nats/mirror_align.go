@@ -131,18 +131,34 @@ func (c *streamCopy) keep(ctx context.Context, whole stream.Span, kept []stream.
 
 // alignAll is align that also looks for a message that only the original has. lacks is the stop for that, or nil.
 func (c *streamCopy) alignAll(ctx context.Context) (complete bool, lacks, _ error) {
-	complete, err := c.align(ctx, func(offsets []record.Offset) error {
-		if lacks != nil {
+	first := noLack
+	complete, err := c.align(ctx, c.firstLack(ctx, &first))
+	return complete, c.lackAt(first), err
+}
+
+const noLack record.Offset = -1
+
+// firstLack returns a function for the offsets that only the original has, which sets first to the first that is a loss.
+func (c *streamCopy) firstLack(ctx context.Context, first *record.Offset) func([]record.Offset) error {
+	return func(offsets []record.Offset) error {
+		if *first != noLack {
 			return nil
 		}
 		left, err := c.unexplained(ctx, offsets, 1)
 		if len(left) > 0 {
-			lacks = stopped("the copy lacks the message with sequence %d, and perhaps others; if it was erased here on purpose, delete it "+
-				"at the source too, or else run `millstream topic delete %s` to copy the stream anew", left[0]+1, c.topic.Name)
+			*first = left[0]
 		}
 		return err
-	})
-	return complete, lacks, err
+	}
+}
+
+// lackAt returns the stop for a message that only the original has, or nil for noLack.
+func (c *streamCopy) lackAt(o record.Offset) error {
+	if o == noLack {
+		return nil
+	}
+	return stopped("the copy lacks the message with sequence %d, and perhaps others; if it was erased here on purpose, delete it "+
+		"at the source too, or else run `millstream topic delete %s` to copy the stream anew", o+1, c.topic.Name)
 }
 
 // unexplained returns those of some offsets that the original still has, although the copy had no reason to remove them. It stops at limit.

@@ -60,8 +60,7 @@ type follower struct {
 	promoted   bool
 
 	refreshAt, alignAt time.Time
-	lacksAt            time.Time     // of the next search by warnOfLacks
-	lacks              error         // what the last has found
+	lacks              lackSearch    // of warnOfLacks
 	onlyHere           []string      // what the last search by watchRemovals has found
 	search             removalSearch // of watchRemovals
 	shortSince         time.Time     // of a source that ends before the copy
@@ -147,7 +146,7 @@ func (f *follower) step(ctx context.Context) (progressed bool, err error) {
 		f.checkpoint, _ = mirror.StoredCheckpoint(f.site.stored, t.Partition(0))
 		f.audit = storedAudit(f.site.stored, t)
 		f.refreshAt, f.trimmed, f.removed, f.readTo, f.completeAt, f.measured = time.Time{}, 0, 0, 0, time.Time{}, measure{}
-		f.lacksAt, f.lacks = time.Time{}, nil
+		f.lacks = lackSearch{}
 	}
 	if f.checkpoint.Stop != (mirror.Stop{}) {
 		return false, stop(f.checkpoint.Stop)
@@ -439,33 +438,6 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	f.readTo, err = c.keepRead(ctx, f.readTo, nil, func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) })
 	if f.readTo == c.end {
 		f.readTo = 0
-	}
-	return err
-}
-
-// warnOfLacks finds messages that only the original has. A copy rejects purges and deletions, but not an erasure, nor a consumer that takes
-// from a work queue.
-func (f *follower) warnOfLacks(ctx context.Context) error {
-	c := f.copy
-	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
-	if err != nil || count+int64(c.original.end()-c.end) >= int64(c.original.State.Msgs) {
-		return err
-	}
-	mayExpire := c.original.config.MaxAge > 0 || c.original.config.AllowMsgTTL // then the counts differ as a matter of course
-	switch began := f.task.Now(); {
-	case c.original.State.NumDeleted > maxListedDeletions && !mayExpire: // a search would read the whole stream
-		f.lacks = fmt.Errorf("the copy lacks messages, which `millstream mirror verify %s %s` names; delete them at the source too, or run "+
-			"`millstream topic delete %[2]s` to copy the stream anew", f.task.Connector, f.name)
-	case c.original.State.NumDeleted <= maxListedDeletions && !began.Before(f.lacksAt):
-		var complete bool
-		var lacks error
-		if complete, lacks, err = c.alignAll(ctx); complete && err == nil {
-			f.lacks = lacks
-		}
-		f.lacksAt = began.Add(alignShare * f.task.Now().Sub(began))
-	}
-	if f.lacks != nil {
-		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: %v", f.name, f.lacks))
 	}
 	return err
 }

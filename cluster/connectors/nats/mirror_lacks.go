@@ -1,0 +1,86 @@
+package nats
+
+// A copy rejects purges and deletions, but not an erasure, nor a consumer that takes from a work queue. Its follower therefore looks for
+// messages that only the original has. If the source lists its gaps, the copy is aligned first, and then a lower count shows that there
+// are some. Otherwise the counts prove little, so the original is read, a second at a time, whenever the copy has removed messages.
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+type lackSearch struct {
+	dueAt time.Time
+	found error // by the last search
+
+	// For an original that is read.
+	next  record.Offset // where the pass goes on; 0 if none has begun
+	began int64         // how many messages the copy had removed when this pass began
+	clean int64         // the same for the last pass that found nothing
+}
+
+func (f *follower) warnOfLacks(ctx context.Context) error {
+	c, s := f.copy, &f.lacks
+	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
+	if err != nil {
+		return err
+	}
+	isShort := count+int64(c.original.end()-c.end) < int64(c.original.State.Msgs)
+	isListed := c.original.State.NumDeleted <= maxListedDeletions
+	if isListed && !isShort {
+		return nil
+	}
+	if began := f.task.Now(); !began.Before(s.dueAt) {
+		if isListed {
+			err = s.compare(ctx, c)
+		} else {
+			until := began.Add(readingTime)
+			more := func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) }
+			err = s.read(ctx, c, int64(c.end)-count, more)
+		}
+		s.dueAt = began.Add(alignShare * f.task.Now().Sub(began))
+	}
+	mayExpire := c.original.config.MaxAge > 0 || c.original.config.AllowMsgTTL // then the counts differ as a matter of course
+	switch {
+	case s.found != nil:
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: %v", f.name, s.found))
+	case isShort && !isListed && !mayExpire: // the reading may take long to get there
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: the copy lacks messages, which `millstream mirror verify %s %[1]s` "+
+			"names; delete them at the source too, or run `millstream topic delete %[1]s` to copy the stream anew", f.name, f.task.Connector))
+	}
+	return err
+}
+
+func (s *lackSearch) compare(ctx context.Context, c *streamCopy) error {
+	complete, lacks, err := c.alignAll(ctx)
+	if complete && err == nil {
+		s.found = lacks
+	}
+	return err
+}
+
+// read goes on with a pass until more returns false. It stays before a message that the copy lacks, until the source has removed that.
+// removed is how many messages the copy has removed.
+func (s *lackSearch) read(ctx context.Context, c *streamCopy, removed int64, more func(bytes int) bool) error {
+	if s.next == 0 {
+		if removed == s.clean && s.found == nil {
+			return nil
+		}
+		s.began = removed
+	}
+	first := noLack
+	next, err := c.keepRead(ctx, s.next, c.firstLack(ctx, &first), more)
+	switch isInterrupted := err != nil || c.bucketLags(); {
+	case first != noLack:
+		s.found, s.next = c.lackAt(first), first
+	case isInterrupted && next == s.next:
+	case next < c.end:
+		s.found, s.next = nil, next
+	default:
+		s.found, s.next, s.clean = nil, 0, s.began
+	}
+	return err
+}
