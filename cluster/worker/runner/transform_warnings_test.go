@@ -117,6 +117,29 @@ func (s *binarySource) Read(ctx context.Context) ([]connect.Record, error) {
 	return nil, nil
 }
 
+// Goal: a source's warning outlasts a crash after its records, which are not transformed again. Method: the attempt ends before it stores
+// its source offset, and the next has no transform. A step without a warning is the control.
+func TestWarningOfStepOutlastsCrash(t *testing.T) {
+	for id, isMasked := range map[string]bool{"4111111111111111": true, "4111111111111112": false} {
+		t.Run(id, func(t *testing.T) {
+			w := newWorld(t, 1)
+			source := w.script(1, 10).plugin()
+			first := crashing(w.attempt(source))
+			first.Chain, _ = transform.NewChain(connect.Config{"transforms": "m", "transforms.m.type": "MaskPattern"}, transform.BuiltIn())
+			first.Transform = func(*connect.Record) (bool, error) { // the converter takes only text
+				return first.Chain.Apply(&connect.Record{Value: data.Value{Tree: data.Object{{Name: "id", Value: id}}}})
+			}
+			w.ends(first, errCrash)
+			w.has(w.name, 10, 0)
+			next := w.attempt(source)
+			if w.ends(next, nil); warns(next, `field "id" has a number`) != isMasked {
+				t.Errorf("%s: %q", id, next.Progress.Status().Warnings)
+			}
+			w.has(w.name, 10, 0)
+		})
+	}
+}
+
 // Goal: the warning of a step is in the status of a source and of a sink. That of the sink outlasts its attempt, and ends after an hour.
 func TestWarningsOfSteps(t *testing.T) {
 	w := newWorld(t, 1)

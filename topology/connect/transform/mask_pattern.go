@@ -27,9 +27,9 @@ const (
 
 var errTooManyFindings = errors.New("the patterns match too often, or the masks would add more than 16 MiB: make the patterns narrower")
 
-// numberWithFraction matches a number such as a captured numeric without a precision, which is text. One in ten long ones passes for
-// a card. It is still masked, since it may be one.
-var numberWithFraction = regexp.MustCompile(`^-?\d+\.\d+$`)
+// bareNumber matches a number such as a captured numeric without a precision, which is text. One in ten long ones passes for a card.
+// It is still masked, since it may be one.
+var bareNumber = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 
 var maskPattern = sided{
 	name: "MaskPattern", doc: "Masks IP addresses, e-mail addresses, card numbers or a custom pattern in text.", new: newMaskPattern,
@@ -171,9 +171,9 @@ func (m *masking) tree(v data.Value, name string) (_ any, err error) {
 // warnOfNumbers takes a text that has been masked.
 func (m *masking) warnOfNumbers(v data.Value, masked, name string) {
 	text, _ := v.Tree.(string)
-	if m.guessesCards && numberWithFraction.MatchString(text) {
-		m.warn(fmt.Sprintf("field %.100q has a number with a fraction, whose digits MaskPattern has masked as a card: list the fields to "+
-			"search in fields", name))
+	if isField := name != ""; isField && m.guessesCards && bareNumber.MatchString(text) {
+		m.warn(fmt.Sprintf("field %.100q has a number that MaskPattern has masked as a card, but that may be an amount or an id: if the "+
+			"field holds cards, name it in the fields of an earlier MaskPattern; otherwise list the fields to search in fields", name))
 	}
 	if isJSON := v.Schema != nil && v.Schema.Name == data.NameJSON; isJSON && !json.Valid([]byte(masked)) && json.Valid([]byte(text)) {
 		m.warn(fmt.Sprintf("field %.100q is no longer valid JSON, since MaskPattern has masked a number or punctuation in it: list only the "+

@@ -47,13 +47,14 @@ func TestMaskPattern(t *testing.T) {
 }
 
 // Goal: a number that is masked as a card is a warning, unless the user has named its field.
-func TestMaskedFractionWarns(t *testing.T) {
+func TestMaskedNumberWarns(t *testing.T) {
 	for _, c := range []struct {
 		text, fields string
 		warns        bool
 	}{
 		{"0.4111111111111111", "", true}, {"-4111111111111111.50", "", true}, {"0.4111111111111111", "n", false},
-		{"0.4111111111111112", "", false}, {"4111111111111111", "", false}, {"no.4111111111111111", "", false},
+		{"0.4111111111111112", "", false}, {"4111 1111 1111 1111", "", false}, {"no.4111111111111111", "", false},
+		{"4111111111111111", "", true}, {"-4111111111111111", "", true}, {"4111111111111111", "n", false},
 	} {
 		settings := connect.Config{"transforms": "m", "transforms.m.type": "MaskPattern$Value", "transforms.m.fields": c.fields}
 		chain, problems := transform.NewChain(settings, transform.BuiltIn())
