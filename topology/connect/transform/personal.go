@@ -117,7 +117,7 @@ func findCards(found []finding, s string) []finding {
 			continue
 		}
 		to := cardEnd(s, from)
-		if to == 0 || isInUUID(s, from) {
+		if to == 0 || isInUUID(s, from) || isInHash(s, from) {
 			continue
 		}
 		if last := len(found) - 1; last >= 0 && found[last].from < from && to <= found[last].to {
@@ -144,6 +144,13 @@ var uuid = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:
 func isInUUID(s string, at int) bool {
 	const length = 36
 	return uuid.MatchString(s[max(0, at-length+1):min(len(s), at+length)])
+}
+
+// isInHash reports whether s[at] is part of at least 32 hex digits, such as a checksum or the mask of an earlier step with hash.key.
+func isInHash(s string, at int) bool {
+	const length, hexDigits = 2 * hashBytes, "0123456789abcdefABCDEF"
+	before, after := s[max(0, at-length):at], s[at:min(len(s), at+length)]
+	return len(before)-len(strings.TrimRight(before, hexDigits))+len(after)-len(strings.TrimLeft(after, hexDigits)) >= length
 }
 
 // cardEnd returns the end of the longest card number that starts at from, or 0 if there is none.
