@@ -68,6 +68,7 @@ type missedColumn struct {
 	in    data.Value // that the link has got
 	path  []string   // there
 	now   []string   // in the record's value after the steps so far; nil once it is gone
+	tree  any        // its value unless a step deals with it
 }
 
 // missedColumns takes the value that the step of l has got.
@@ -92,7 +93,8 @@ func (l *link) missedColumns(v data.Value) (missed []missedColumn) {
 		}
 		for _, row := range rows {
 			if path := filledPath(v, slices.Concat(row, column), f.use != changesField); path != nil && !l.names(v, path, f.use) {
-				missed = append(missed, missedColumn{l, f, v, path, path})
+				tree, _ := treeAt(v, path)
+				missed = append(missed, missedColumn{l, f, v, path, path, tree})
 			}
 		}
 	}
@@ -126,8 +128,13 @@ func (l *link) names(v data.Value, path []string, use fieldUse) bool {
 
 // follow takes the column through the step of l, which has made is of was.
 func (m *missedColumn) follow(was, is data.Value, l *link) {
+	searchesAllFields := l.role == masksValue && l.masked != nil && len(l.named) == 0
 	switch {
 	case m.now == nil:
+	case searchesAllFields: // what it masks by chance does not make up for the miss
+		if before, _ := treeAt(was, m.now); sameTree(before, m.tree) {
+			m.tree, _ = treeAt(is, m.now)
+		}
 	case l.moves != nil:
 		m.now = l.moves(was, m.now)
 	case len(m.now) > 1 && unwrappedRow(was, is) == m.now[0]:
@@ -137,7 +144,7 @@ func (m *missedColumn) follow(was, is data.Value, l *link) {
 
 // hasPassed takes the result of the chain, whose other links may have dealt with the column before or after this one.
 func (m *missedColumn) hasPassed(result data.Value, links []link) bool {
-	was, _ := treeAt(m.in, m.path)
+	was := m.tree
 	is, _ := treeAt(result, m.now)
 	_, isEnvelope := change.Of(m.in)
 	masks := func(l link) bool { return l.role == masksValue && l.names(m.in, m.path, hidesField) } // a pattern need not match

@@ -49,6 +49,7 @@ func TestMissedColumnsInChains(t *testing.T) {
 		{"after.em", "ReplaceField$Value", "exclude", "before", false}, {"after.em", "MaskField$Value", "fields", "before.em", false},
 		{"after.em", "Unwrap", "negate", "false", false}, {"em", "Unwrap", "negate", "false", true},
 		{"em", "Flatten$Value", "delimiter", "_", true}, {"em", "ReplaceField$Value", "renames", "after.em:mail,before.em:mail", true},
+		{"em", "MaskPattern$Value", "patterns", "email", true}, {"em", "MaskPattern$Value", "regex", ".+", false},
 	} {
 		chain, problems := transform.NewChain(connect.Config{
 			"transforms": "m,n", "transforms.m.type": "MaskPattern$Value", "transforms.m.fields": c.masked,
