@@ -205,9 +205,9 @@ func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 	is, err := columns.Evolve(was, lastID, row, options)
 	if failure != nil {
 		return failure
-	} else if _, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
+	} else if conflict, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
 		return waiting("%v, which Iceberg cannot change it to. Set type.change=rename to keep its values under another name, and to continue "+
-			"in a new column%s", err, t.stateWhileWaiting(e))
+			"in a new column%s%s", err, t.stateWhileWaiting(e), t.adviceForText(conflict))
 	} else if err != nil {
 		return connect.Unfit(err)
 	}
@@ -299,6 +299,15 @@ func (t *target) stateWhileWaiting(e *edit) string {
 		return ". If the present snapshot began with a truncation, the table lacks rows until then"
 	}
 	return ""
+}
+
+// adviceForText is for a numeric column into which a transform writes text. A renamed column would split its values, or its keys.
+func (t *target) adviceForText(c *columns.Conflict) string {
+	if !c.IsTextInUnbounded() {
+		return ""
+	}
+	return ". But if a transform masks this numeric column, set numeric.unbounded=string instead, and build the table again. " +
+		t.rebuildAdvice()
 }
 
 func (t *target) create(ctx context.Context, e *edit, fields []iceberg.Field) error {

@@ -122,6 +122,7 @@ func TestCapturedTypes(t *testing.T) {
 		clear(a.targets[orders].Ledger.Warnings)
 	}
 	expectError(t, a.write(w.change("c", `{"id":2}`, "", `{"id":2,"day":"2026-01-01T10:00:00"}`)), errWait, `"day"`)
+	expectError(t, a.write(w.change("c", `{"id":2}`, "", `{"id":2,"n":"XXXX1111"}`)), errWait, "set numeric.unbounded=string instead")
 	huge := new(big.Int).Lsh(big.NewInt(1), 100).String()
 	expectError(t, a.write(w.change("c", `{"id":2}`, "", `{"id":2,"n":"`+huge+`"}`)), errWait, "type.change=rename")
 }

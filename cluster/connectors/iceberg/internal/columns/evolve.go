@@ -42,6 +42,11 @@ func (c *Conflict) Error() string {
 	return fmt.Sprintf("the column %.200q has the type %s, and the record needs %s", c.Column, c.Has, c.Is)
 }
 
+// IsTextInUnbounded reports whether a column for decimals without a scale gets text.
+func (c *Conflict) IsTextInUnbounded() bool {
+	return c.Is.Kind == iceberg.String && c.Has.Precision == unbounded.Precision && c.Has.Scale == unbounded.Scale
+}
+
 // Evolved is the result of Evolve.
 type Evolved struct {
 	Fields  []iceberg.Field
