@@ -67,7 +67,8 @@ func (c *Core) answersFor(f *feed, p *position) bool {
 	return false
 }
 
-// hasLaterReader reports whether a position that has read and was removed after p covers one of two filters, and so the subjects that they share.
+// hasLaterReader reports whether a position that has read and was removed after p covers one of two filters, and so the subjects
+// that they share.
 func (c *Core) hasLaterReader(f *feed, p *position, a, b string) bool {
 	covers := func(filter string) bool { return nats.Covers(filter, a) || nats.Covers(filter, b) }
 	for _, later := range c.positions.byID {
