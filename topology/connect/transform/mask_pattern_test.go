@@ -35,6 +35,9 @@ func TestMaskPattern(t *testing.T) {
 			"6b8eba43-5517-4221-4453-411664a0dcc8 XXXX-XXXX-XXXX-1111",
 		"4111111111111111b7550b5fd6ddbb21 4111111111111111 face4111111111111111": "4111111111111111b7550b5fd6ddbb21 " +
 			"XXXXXXXXXXXX1111 faceXXXXXXXXXXXX1111",
+		"4111111111111111D25122010000000000000F": "XXXXXXXXXXXX1111D25122010000000000000F",
+		"4111111111111111D25122010000000F":       "XXXXXXXXXXXX1111D25122010000000F",
+		"4111111111111111AB0000000000012345":     "XXXXXXXXXXXX1111AB0000000000012345",
 
 		"1.2.3 1.2.3.256 1234.1.1.1 12:30:45 std::vector Face::add aa:bb:cc:dd:ee:01": "",
 		"4111111111111112 1700000000004 @ada a@b 2024-02-29T10:00:00Z ::":             "",
@@ -56,10 +59,12 @@ func TestMaskedNumberWarns(t *testing.T) {
 	}{
 		{"0.4111111111111111", "", true}, {"-4111111111111111.50", "", true}, {"0.4111111111111111", "n", false},
 		{"0.4111111111111112", "", false}, {"4111 1111 1111 1111", "", false}, {"no.4111111111111111", "", false},
-		{"4111111111111111", "", true}, {"-4111111111111111", "", true}, {"4111111111111111", "n", false},
+		{"123456789", "", false}, {"4111111111111111", "", true}, {"-4111111111111111", "", true}, {"4111111111111111", "n", false},
 	} {
-		settings := connect.Config{"transforms": "m", "transforms.m.type": "MaskPattern$Value", "transforms.m.fields": c.fields}
-		chain, problems := transform.NewChain(settings, transform.BuiltIn())
+		chain, problems := transform.NewChain(connect.Config{
+			"transforms": "m", "transforms.m.type": "MaskPattern$Value", "transforms.m.fields": c.fields,
+			"transforms.m.patterns": "card", "transforms.m.regex": `^\d{9}$`,
+		}, transform.BuiltIn())
 		_, err := chain.Apply(&connect.Record{Value: data.Value{Tree: data.Object{{Name: "n", Value: c.text}}}})
 		if warnings := chain.TakeWarnings(); len(warnings) > 0 != c.warns || err != nil || problems != nil {
 			t.Errorf("%+v: %q, %v, %v", c, warnings, err, problems)

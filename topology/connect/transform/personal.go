@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -146,11 +147,22 @@ func isInUUID(s string, at int) bool {
 	return uuid.MatchString(s[max(0, at-length+1):min(len(s), at+length)])
 }
 
-// isInHash reports whether s[at] is part of at least 32 hex digits, such as a checksum or the mask of an earlier step with hash.key.
+// digestLengths are the numbers of hex digits of MD5, SHA-1, SHA-2, and the masks of hash.key.
+var digestLengths = []int{2 * hashBytes, 40, 56, 64, 96, 128}
+
+// isInHash reports whether s[at] is part of a digest in hex, such as a checksum or the mask of an earlier step with hash.key. A record
+// with a card may look like one, but has few letters: a card's track 2 has a D after the number, and is padded with F.
 func isInHash(s string, at int) bool {
-	const length, hexDigits = 2 * hashBytes, "0123456789abcdefABCDEF"
-	before, after := s[max(0, at-length):at], s[at:min(len(s), at+length)]
-	return len(before)-len(strings.TrimRight(before, hexDigits))+len(after)-len(strings.TrimLeft(after, hexDigits)) >= length
+	const hexDigits, reach = "0123456789abcdefABCDEF", 129
+	start, end := max(0, at-reach), min(len(s), at+reach)
+	digits := s[start+len(strings.TrimRight(s[start:at], hexDigits)) : end-len(strings.TrimLeft(s[at:end], hexDigits))]
+	letters := 0
+	for _, c := range []byte(strings.TrimRight(digits, "fF")) {
+		if isLetter(c) {
+			letters++
+		}
+	}
+	return letters >= 2 && slices.Contains(digestLengths, len(digits))
 }
 
 // cardEnd returns the end of the longest card number that starts at from, or 0 if there is none.
