@@ -306,8 +306,8 @@ func (t *target) adviceForText(c *columns.Conflict) string {
 	if !c.IsTextInUnbounded() {
 		return ""
 	}
-	return ". But if a transform masks this numeric column, set numeric.unbounded=string instead, and build the table again. " +
-		t.rebuildAdvice()
+	return ". But if a transform masks this column, and it is a numeric without a precision, set numeric.unbounded=string instead, and " +
+		"build the table again. " + t.rebuildAdvice()
 }
 
 func (t *target) create(ctx context.Context, e *edit, fields []iceberg.Field) error {

@@ -127,6 +127,17 @@ func TestCapturedTypes(t *testing.T) {
 	expectError(t, a.write(w.change("c", `{"id":2}`, "", `{"id":2,"n":"`+huge+`"}`)), errWait, "type.change=rename")
 }
 
+// Goal: a numeric column that a transform masks from its first value on is text.
+func TestMaskedNumericColumn(t *testing.T) {
+	w := newWorld(t)
+	w.captured = structOf("id", schemaOf(data.TypeInt32, ""), "n", schemaOf(data.TypeString, change.NameNumericText))
+	a := w.start()
+	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1,"n":"hidden"}`), w.change("c", `{"id":2}`, "", `{"id":2,"n":null}`),
+		w.change("c", `{"id":3}`, "", `{"id":3,"n":"1.50"}`), w.change("d", `{"id":2}`, "", ""))
+	w.expectTypes("id int; n string")
+	w.expect("id n", "1 hidden", "3 1.50")
+}
+
 // Goal: plain JSON gives a captured table the same extreme values as a schema does: a decimal that is too wide for Iceberg keeps its
 // scale, and a time that is too late is null with a warning, and does not stop the table.
 func TestCapturedExtremes(t *testing.T) {

@@ -110,7 +110,8 @@ func (e *evolution) column(fields []iceberg.Field, r *Row, i int) ([]iceberg.Fie
 	needed, isDeclared := e.declared(schema), true
 	e.plain = false
 	if r.Plain && (!isTyped(needed) || !takes(needed, r, i)) {
-		if at < 0 && isTyped(needed) && needed.Type.Kind == iceberg.Decimal { // a value that is too large says nothing about the others
+		_, isNumber := decimalOf(data.Value{Tree: m.Value})
+		if at < 0 && isNumber && needed.Type.Kind == iceberg.Decimal { // a value that is too large says nothing about the others
 			return append(fields, named(needed, NameOf(m.Name))), nil
 		}
 		e.plain = true
