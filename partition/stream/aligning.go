@@ -24,6 +24,8 @@ type Align struct {
 	Kept []Span // what the original has there, ascending
 	Due  []Due  `json:",omitempty"` // its schedules that have fired or ended
 
+	DryRun bool `json:",omitempty"` // removes nothing, and only finds what is lacking
+
 	// KeepFrom looks at some records from there on that interest retention would remove at the promotion. As the original still has
 	// them, they have run out of deliveries there, and each queue that limits those keeps them. The response counts the others.
 	KeepFrom *record.Offset `json:",omitempty"`
@@ -86,15 +88,20 @@ func (c *Core) align(req ReqID, a *Align) error {
 	}
 	at = a.From
 	var end record.Offset // after the last record that is removed
+	var spared int64
 	for _, s := range append(slices.Clip(a.Kept), Span{a.To, a.To}) {
 		for e, ok := c.index.Next(nil, at); at < s.From && ok && e.Offset < s.From; e, ok = c.index.Next(nil, e.Offset+1) {
+			if a.DryRun {
+				spared++
+				continue
+			}
 			c.index.Remove(e.Offset)
 			removed.Records, end = removed.Records+1, e.Offset+1
 		}
 		at = s.To
 	}
 	c.noteDeletion(removed.Records, end, "")
-	if lacks := kept - (c.index.Count(nil, a.From) - c.index.Count(nil, a.To)); lacks > 0 {
+	if lacks := kept - (c.index.Count(nil, a.From) - c.index.Count(nil, a.To) - spared); lacks > 0 {
 		removed.Lacking = &Lacking{Records: lacks, Offsets: c.absent(a.Kept, int(min(lacks, MaxLacking)))}
 	}
 	c.postpone(a.Due)

@@ -30,6 +30,9 @@ func (w *world) setMirrored(on bool) {
 func TestAlign(t *testing.T) {
 	w := mirroredWorld(&config.Stream{Sealed: true, DenyDelete: true}, 10)
 	got[Removed](t, w, Remove{Align: &Align{Span: Span{0, 8}, Kept: []Span{{3, 7}}}})
+	found := got[Removed](t, w, Remove{Align: &Align{Span: Span{0, 9}, Kept: []Span{{4, 6}, {7, 9}}, DryRun: true}})
+	same(t, "removed by a dry run", found.Records, int64(0))
+	same(t, "lacking in a dry run", *found.Lacking, Lacking{1, []record.Offset{7}})
 	removed := got[Removed](t, w, Remove{Align: &Align{Span: Span{0, 9}, Kept: []Span{{4, 6}, {7, 9}}}})
 	same(t, "removed", removed.Records, int64(2))
 	same(t, "lacking", *removed.Lacking, Lacking{1, []record.Offset{7}})

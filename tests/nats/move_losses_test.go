@@ -3,10 +3,12 @@
 package nats
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -54,8 +56,19 @@ func TestMoveWithManyGaps(t *testing.T) {
 	m.awaitCopy("s")
 	m.there.ok(s.DeleteMsg(t.Context(), deleted))
 	m.here.until("the deletion is copied", func() bool { return m.here.state(m.here.named("s")).Msgs == 3 })
+	writing, stop := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
+	writer.Go(func() { // so that the copy always lags
+		for writing.Err() == nil {
+			_, _ = m.there.conn.Request("s.often", nil, time.Second) // the source is the truth, whatever it has got
+		}
+	})
 	m.here.ok(m.here.named("s").SecureDeleteMsg(t.Context(), deleted+1))
 	m.awaitStatus(fmt.Sprint("the copy lacks the message with sequence ", deleted+1))
+	stop()
+	writer.Wait()
 	m.there.ok(s.DeleteMsg(t.Context(), deleted+1))
 	m.awaitStatusWithout("the copy lacks")
 

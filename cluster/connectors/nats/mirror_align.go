@@ -62,11 +62,11 @@ func (c *streamCopy) align(ctx context.Context, lacking func([]record.Offset) er
 	var err error
 	switch {
 	case listed:
-		err = c.keep(ctx, stream.Span{To: c.end}, kept, lacking)
+		err = c.keep(ctx, stream.Align{Span: stream.Span{To: c.end}, Kept: kept}, lacking)
 	case lacking != nil:
-		readTo, err = c.keepRead(ctx, 0, lacking, func(int) bool { return true })
+		readTo, err = c.keepRead(ctx, 0, reading{lacking: lacking, more: func(int) bool { return true }})
 	default:
-		err = c.keep(ctx, stream.Span{To: start}, nil, nil)
+		err = c.keep(ctx, stream.Align{Span: stream.Span{To: start}}, nil)
 	}
 	if err == nil && start > 0 {
 		err = c.target.Logs.Trim(ctx, c.topic.Partition(0), start)
@@ -74,21 +74,26 @@ func (c *streamCopy) align(ctx context.Context, lacking func([]record.Offset) er
 	return listed || readTo == c.end, err
 }
 
-// keepRead finds the kept offsets from one on by reading the messages, and returns how far it has come. It ends early where a bucket
-// lags, or when more returns false for the bytes of a page.
-func (c *streamCopy) keepRead(ctx context.Context, from record.Offset, lacking func([]record.Offset) error, more func(bytes int) bool) (
-	record.Offset, error) {
+// reading holds the options of keepRead.
+type reading struct {
+	lacking func([]record.Offset) error // gets the offsets that only the original has; may be nil
+	more    func(bytes int) bool        // whether to go on after a page
+	dryRun  bool                        // removes nothing, which is safe even where a bucket lags
+}
+
+// keepRead finds the kept offsets from one on by reading the messages, and returns how far it has come. It ends early where a bucket lags.
+func (c *streamCopy) keepRead(ctx context.Context, from record.Offset, r reading) (record.Offset, error) {
 	var kept []stream.Span
 	for at, goOn := from, true; at < c.end && goOn; {
 		p, err := c.read(ctx, at, c.end)
-		if err != nil || c.bucketLags() {
+		if err != nil || c.bucketLags() && !r.dryRun {
 			return from, err
 		}
 		for _, m := range p.messages {
 			kept = append(kept, stream.Span{From: m.offset(), To: m.offset() + 1})
 		}
-		if at, goOn = p.to, more(p.bytes); at == c.end || !goOn || len(kept) >= spansAtOnce {
-			if err := c.keep(ctx, stream.Span{From: from, To: at}, kept, lacking); err != nil {
+		if at, goOn = p.to, r.more(p.bytes); at == c.end || !goOn || len(kept) >= spansAtOnce {
+			if err := c.keep(ctx, stream.Align{Span: stream.Span{From: from, To: at}, Kept: kept, DryRun: r.dryRun}, r.lacking); err != nil {
 				return from, err
 			}
 			from, kept = at, nil
@@ -99,10 +104,10 @@ func (c *streamCopy) keepRead(ctx context.Context, from record.Offset, lacking f
 
 func (c *streamCopy) bucketLags() bool { return c.topic.Compacted && c.original.end() > c.end }
 
-// keep removes all records of a span but the kept ones. It owns kept.
-func (c *streamCopy) keep(ctx context.Context, whole stream.Span, kept []stream.Span, lacking func([]record.Offset) error) error {
-	for whole.From < whole.To {
-		a := stream.Align{Span: whole, Kept: kept}
+// keep removes all records of a span but the kept ones. It owns whole.Kept.
+func (c *streamCopy) keep(ctx context.Context, whole stream.Align, lacking func([]record.Offset) error) error {
+	for kept := whole.Kept; whole.From < whole.To; {
+		a := stream.Align{Span: whole.Span, Kept: kept, DryRun: whole.DryRun}
 		if len(kept) > spansAtOnce {
 			a.To, a.Kept = kept[spansAtOnce].From, kept[:spansAtOnce]
 		}

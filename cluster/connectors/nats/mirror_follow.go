@@ -435,7 +435,8 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 		return err
 	}
 	until := f.task.Now().Add(readingTime)
-	f.readTo, err = c.keepRead(ctx, f.readTo, nil, func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) })
+	more := func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) }
+	f.readTo, err = c.keepRead(ctx, f.readTo, reading{more: more})
 	if f.readTo == c.end {
 		f.readTo = 0
 	}

@@ -72,11 +72,11 @@ func (s *lackSearch) read(ctx context.Context, c *streamCopy, removed int64, mor
 		s.began = removed
 	}
 	first := noLack
-	next, err := c.keepRead(ctx, s.next, c.firstLack(ctx, &first), more)
-	switch isInterrupted := err != nil || c.bucketLags(); {
+	next, err := c.keepRead(ctx, s.next, reading{lacking: c.firstLack(ctx, &first), more: more, dryRun: true})
+	switch {
 	case first != noLack:
 		s.found, s.next = c.lackAt(first), first
-	case isInterrupted && next == s.next:
+	case err != nil && next == s.next:
 	case next < c.end:
 		s.found, s.next = nil, next
 	default:

@@ -114,7 +114,7 @@ func TestKeepsWhatTheOriginalHas(t *testing.T) {
 		}
 		kept, ok := keptSpans(o, end)
 		c := streamCopy{site: &site{target: mirror.Target{Streams: here}}}
-		err := c.keep(t.Context(), stream.Span{To: end}, kept, func(some []record.Offset) error {
+		err := c.keep(t.Context(), stream.Align{Span: stream.Span{To: end}, Kept: kept}, func(some []record.Offset) error {
 			named = append(named, some...)
 			return nil
 		})
