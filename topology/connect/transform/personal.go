@@ -153,10 +153,13 @@ var digestLengths = []int{2 * hashBytes, 40, 56, 64, 96, 128}
 // isInHash reports whether s[at] is part of a digest in hex, such as a checksum or the mask of an earlier step with hash.key. A record
 // with a card may look like one, but has few letters: a card's track 2 has a D after the number, and is padded with F.
 func isInHash(s string, at int) bool {
-	const hexDigits, reach = "0123456789abcdefABCDEF", 129
+	const hexDigits, reach = "0123456789abcdefABCDEF", 131
 	start, end := max(0, at-reach), min(len(s), at+reach)
-	digits := s[start+len(strings.TrimRight(s[start:at], hexDigits)) : end-len(strings.TrimLeft(s[at:end], hexDigits))]
-	letters := 0
+	start, end = start+len(strings.TrimRight(s[start:at], hexDigits)), end-len(strings.TrimLeft(s[at:end], hexDigits))
+	if followsEscape := start > 0 && s[start-1] == '%' && !slices.Contains(digestLengths, end-start); followsEscape { // as in sig%3D…
+		start = min(start+2, end)
+	}
+	digits, letters := s[start:end], 0
 	for _, c := range []byte(strings.TrimRight(digits, "fF")) {
 		if isLetter(c) {
 			letters++
