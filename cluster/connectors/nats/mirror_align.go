@@ -81,7 +81,8 @@ type reading struct {
 	dryRun  bool                        // removes nothing, which is safe even where a bucket lags
 }
 
-// keepRead finds the kept offsets from one on by reading the messages, and returns how far it has come. It ends early where a bucket lags.
+// keepRead finds the kept offsets from one on by reading the messages, and returns how far it has come. Unless it is a dry run,
+// it ends early where a bucket lags.
 func (c *streamCopy) keepRead(ctx context.Context, from record.Offset, r reading) (record.Offset, error) {
 	var kept []stream.Span
 	for at, goOn := from, true; at < c.end && goOn; {
