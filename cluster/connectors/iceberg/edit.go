@@ -204,6 +204,7 @@ func (t *target) upsert(ctx context.Context, e *edit, gone bool) (applied bool, 
 	if err != nil || !plan.puts && !plan.deletes {
 		return false, err
 	}
+	t.noteKeyReading()
 	for version, round := -1, 0; version != t.version; round++ { // the columns for one row may change the encoding of the other
 		if round == maxEncodings {
 			return false, unfit("the change's former row and its new one keep needing different types for a column: set %s, so that only "+

@@ -206,8 +206,7 @@ func (t *target) evolve(ctx context.Context, e *edit, row *columns.Row) error {
 	if failure != nil {
 		return failure
 	} else if conflict, isConflict := errors.AsType[*columns.Conflict](err); isConflict {
-		return waiting("%v, which Iceberg cannot change it to. Set type.change=rename to keep its values under another name, and to continue "+
-			"in a new column%s%s", err, t.stateWhileWaiting(e), t.adviceForText(conflict))
+		return waiting("%v, which Iceberg cannot change it to. %s%s", err, t.conflictRemedy(conflict), t.stateWhileWaiting(e))
 	} else if err != nil {
 		return connect.Unfit(err)
 	}
@@ -301,13 +300,20 @@ func (t *target) stateWhileWaiting(e *edit) string {
 	return ""
 }
 
-// adviceForText is for a numeric column into which a transform writes text. A renamed column would split its values, or its keys.
-func (t *target) adviceForText(c *columns.Conflict) string {
+// conflictRemedy has a special case for a numeric column into which a transform writes text: a renamed column would split its values, and
+// in a key it would repeat rows.
+func (t *target) conflictRemedy(c *columns.Conflict) string {
+	const rename = "Set type.change=rename to keep its values under another name, and to continue in a new column"
 	if !c.IsTextInUnbounded() {
-		return ""
+		return rename
 	}
-	return ". But if a transform masks this column, and it is a numeric without a precision, set numeric.unbounded=string instead, and " +
-		"build the table again. " + t.rebuildAdvice()
+	fields, _ := t.Fields()
+	if isInKey := !t.Ledger.Key.Repeats && slices.Contains(t.KeyColumns(), columns.Index(fields, c.Column)); isInKey {
+		return "The column is part of the key, so the table has to be built again; if a transform masks a numeric without a precision, " +
+			"set numeric.unbounded=string first. " + t.rebuildAdvice()
+	}
+	return rename + ". But if a transform masks this column, and it is a numeric without a precision, set numeric.unbounded=string " +
+		"instead, and build the table again. " + t.rebuildAdvice()
 }
 
 func (t *target) create(ctx context.Context, e *edit, fields []iceberg.Field) error {

@@ -136,6 +136,33 @@ func TestMaskedNumericColumn(t *testing.T) {
 		w.change("c", `{"id":3}`, "", `{"id":3,"n":"1.50"}`), w.change("d", `{"id":2}`, "", ""))
 	w.expectTypes("id int; n string")
 	w.expect("id n", "1 hidden", "3 1.50")
+
+	w = newWorld(t)
+	w.captured = structOf("id", schemaOf(data.TypeString, change.NameNumericText))
+	a = w.start()
+	a.deliver(w.change("c", `{"id":"7"}`, "", `{"id":"7"}`))
+	expectError(t, a.write(w.change("c", `{"id":"hidden"}`, "", `{"id":"hidden"}`)), errWait, "is part of the key")
+}
+
+// Goal: new transforms, which may give a row another key, are a warning until the table is emptied, whatever identifies its rows.
+func TestChangedTransformsWarn(t *testing.T) {
+	for _, settings := range [][]string{nil, {keyIDColumns, "id"}} {
+		w := newWorld(t)
+		a := w.start(append(settings, keyTruncate, "true")...)
+		configure := func(key, value string) {
+			a.task.Config[key] = value
+			a.keyReading = keyReading(a.task.Config)
+		}
+		a.deliver(w.change("c", `{"id":"a"}`, "", `{"id":"a"}`))
+		for _, key := range []string{"transforms", "transforms.m.hash.key", "predicates.p.pattern"} {
+			a.expectWarning("")
+			configure(key, "m")
+			a.deliver(w.change("d", `{"id":"b"}`, `{"id":"b"}`, ""))
+			a.expectWarning("other transforms")
+			configure(key, "n")
+			a.deliver(w.change("t", "", "", ""), w.change("c", `{"id":"c"}`, "", `{"id":"c"}`))
+		}
+	}
 }
 
 // Goal: plain JSON gives a captured table the same extreme values as a schema does: a decimal that is too wide for Iceberg keeps its

@@ -198,20 +198,27 @@ const (
 	shapeNoID        = "no id"  // a key was not the value of id-columns
 )
 
-// keyReading identifies the settings that may change the text of a key.
+// keyReading identifies the settings that may change a row's key.
 func keyReading(c connect.Config) string {
-	text, _ := json.Marshal([]any{cmp.Or(c["key.converter"], "auto"), c.Below("key.converter."), c["transforms"], c.Below("transforms.")})
+	settings := []any{cmp.Or(c["key.converter"], "auto"), c.Below("key.converter."), c["transforms"], c.Below("transforms.")}
+	if predicates := c.Below("predicates."); len(predicates) > 0 {
+		settings = append(settings, predicates)
+	}
+	text, _ := json.Marshal(settings)
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text))
+}
+
+// noteKeyReading warns if an upserted table has rows that other settings have given their keys, as before a new mask.
+func (t *target) noteKeyReading() {
+	was := t.Ledger.KeyReading
+	if t.Ledger.KeyReading = t.sink.keyReading; was != "" && was != t.sink.keyReading && !t.HasNoRows() {
+		t.Ledger.Warn("reading "+t.sink.keyReading, "has rows that were written with another key.converter or other transforms, and stay "+
+			"as they are. If their keys would now differ, updates and deletes miss them: "+rebuildWords)
+	}
 }
 
 // checkTextKey notices keys whose text would not find the rows that they mean.
 func (t *target) checkTextKey(key data.Value, gone bool) error {
-	if was := t.Ledger.KeyReading; was != t.sink.keyReading {
-		if t.Ledger.KeyReading = t.sink.keyReading; was != "" {
-			t.Ledger.Warn("reading "+t.sink.keyReading, "was written with another key.converter or other transforms. If they have changed the "+
-				"text of keys, updates and deletes miss its earlier rows")
-		}
-	}
 	switch _, hasFields := key.Tree.(data.Object); {
 	case !gone && hasFields && t.sink.task.Config["transforms"] != "":
 		t.Ledger.KeyShape = shapeTransformed

@@ -25,7 +25,7 @@ type Ledger struct {
 	Upsert bool `json:"upsert,omitempty"`
 	Raw    bool `json:"raw,omitempty"` // values are not taken apart
 	Key    Key  `json:"key,omitzero"`
-	// KeyReading identifies the settings that have given the column ms_key its text.
+	// KeyReading identifies the settings that have given the rows of an upserted table their keys.
 	KeyReading string `json:"key-reading,omitempty"`
 	// KeyShape is set once a record's key has shown that a tombstone with a simple key cannot name a row.
 	KeyShape string `json:"key-shape,omitempty"`
