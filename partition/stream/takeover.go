@@ -38,6 +38,15 @@ func (p *position) hasOriginOf(other *position) bool {
 	return p.Stream == other.Stream || !p.Origin.IsZero() && p.Origin == other.Origin
 }
 
+// outdates reports whether p has gone on reading after a position was removed. One that still reads counts only once the removed one has
+// had a successor, since it may copy the same messages under other subjects.
+func (p *position) outdates(removed *position) bool {
+	if removed.Succeeded {
+		return !p.isUntried() && (p.Retired.IsZero() || p.Retired.After(removed.Retired))
+	}
+	return !p.Replace && p.Retired.After(removed.Retired)
+}
+
 // predecessors returns the positions that an added source answers for.
 func (c *Core) predecessors(f *feed) (all []*position) {
 	for _, id := range slices.Sorted(maps.Keys(c.positions.byID)) {
@@ -48,13 +57,13 @@ func (c *Core) predecessors(f *feed) (all []*position) {
 	return all
 }
 
-// answersFor reports whether p was removed from a feed's origin when that was added, or was the last to read any of its subjects,
-// and has had no successor. If the sources of "us" and later of "eu" are removed, one of ">" answers for both.
+// answersFor reports whether p was removed from a feed's origin when that was added, or was the last to read any of its subjects.
+// If the sources of "us" and later of "eu" are removed, one of ">" answers for both.
 func (c *Core) answersFor(f *feed, p *position) bool {
-	if p.Retired.IsZero() || p.Succeeded || !p.hasOriginOf(f.position) {
+	if p.Retired.IsZero() || !p.hasOriginOf(f.position) {
 		return false
 	}
-	if gaveWay := !p.Retired.Before(f.Added); gaveWay {
+	if gaveWay := !p.Retired.Before(f.Added); gaveWay && !p.Succeeded {
 		return true
 	}
 	for _, former := range p.subjects() {
@@ -67,13 +76,11 @@ func (c *Core) answersFor(f *feed, p *position) bool {
 	return false
 }
 
-// hasLaterReader reports whether a position that has read and was removed after p covers one of two filters, and so the subjects
-// that they share.
+// hasLaterReader reports whether a position that outdates p covers one of two filters, and so the subjects that they share.
 func (c *Core) hasLaterReader(f *feed, p *position, a, b string) bool {
 	covers := func(filter string) bool { return nats.Covers(filter, a) || nats.Covers(filter, b) }
 	for _, later := range c.positions.byID {
-		readLater := !later.Replace && later.Retired.After(p.Retired)
-		if readLater && later.hasOriginOf(f.position) && slices.ContainsFunc(later.subjects(), covers) {
+		if later.outdates(p) && later.hasOriginOf(f.position) && slices.ContainsFunc(later.subjects(), covers) {
 			return true
 		}
 	}
@@ -147,12 +154,15 @@ func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 	}
 }
 
-// succeed ends a feed's takeover. A predecessor is used up only by a source with some of its subjects, and only when its last successor
-// has responded, since one source may be replaced by several.
+// succeed ends a feed's takeover. A predecessor has had a successor only in a source with some of its subjects, and only when the last of
+// them has responded, since one source may be replaced by several.
 func (c *Core) succeed(f *feed) {
 	f.Replace = false
 	c.positions.touch(f.position)
 	for _, p := range c.predecessors(f) {
+		if p.Succeeded { // its reports are passed on already
+			continue
+		}
 		awaits := func(other *feed) bool { return other.Replace && c.answersFor(other, p) }
 		if c.keepReports(f, p); p.sharesSubjects(f.position) && !slices.ContainsFunc(c.sourcing.feeds, awaits) {
 			p.Succeeded = true

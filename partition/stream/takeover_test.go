@@ -189,29 +189,34 @@ func TestSourceSucceedsOwnSubjects(t *testing.T) {
 	}
 }
 
-// Goal: a wider source answers for each of its subjects, whichever source has read it last. Method: one of two sources is removed, and its
-// subject gets records, which are purged or not. Then the other is widened.
-func TestWidenedSourceAnswersForEachSubject(t *testing.T) {
+// Goal: a source that is split in two updates reports what the second half has missed between them, unless it is told to start later.
+func TestSourceSplitInTwoSteps(t *testing.T) {
 	other := config.StreamSource{Name: "a", Filter: "s.other"}
-	for request, report := range map[any]string{Purge{}: "has removed up to 2 messages", Describe{}: ""} {
-		for _, wide := range []string{"s.>", ""} {
-			s := caughtUp(config.Stream{Sources: []config.StreamSource{filteredA, other}})
-			s.whileDown(func(*world) {}, other)
-			s.whileDown(removing(Describe{}), other)
-			s.whileDown(func(origin *world) { origin.ask(request) }, config.StreamSource{Name: "a", Filter: wide})
-			s.reports(t, report)
+	for _, startsLater := range []bool{false, true} {
+		s := caughtUp(sourceOfA)
+		s.whileDown(func(*world) {}, other)
+		s.whileDown(removing(Describe{}), other)
+		added, report := filteredA, "has removed up to 2 messages"
+		if startsLater {
+			added.StartTime, report = new(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)), ""
 		}
+		s.whileDown(func(origin *world) { origin.ask(Purge{}) }, other, added)
+		s.reports(t, report)
 	}
 }
 
-// Goal: a source that was split causes no false alarm later. Method: copied records are purged, then a filter is added, or both are merged.
-func TestSplitSourceIsUsedUp(t *testing.T) {
+// Goal: a wider source answers for each of its subjects, whichever source has read it last. Method: "s.k" is dropped from the sources,
+// by a removal or a narrower filter, and gets a record. That is purged or not. Then the remaining source is widened.
+func TestWidenedSourceAnswersForEachSubject(t *testing.T) {
 	other := config.StreamSource{Name: "a", Filter: "s.other"}
-	for _, last := range [][]config.StreamSource{{filteredA, other, {Name: "a", Filter: "s.third"}}, {{Name: "a", Filter: "s.>"}}} {
-		s := caughtUp(sourceOfA)
-		s.whileDown(removing(Describe{}), filteredA, other)
-		s.whileDown(func(origin *world) { origin.ask(Purge{}) }, last...)
-		s.reports(t, "")
+	for _, first := range [][]config.StreamSource{{filteredA, other}, sourceOfA.Sources} {
+		for request, report := range map[any]string{Purge{}: "has removed up to 2 messages", Describe{}: ""} {
+			s := caughtUp(config.Stream{Sources: first})
+			s.whileDown(func(*world) {}, other)
+			s.whileDown(removing(Describe{}), other)
+			s.whileDown(func(origin *world) { origin.ask(request) }, config.StreamSource{Name: "a", Filter: "s.>"})
+			s.reports(t, report)
+		}
 	}
 }
 
