@@ -56,19 +56,11 @@ func TestMoveWithManyGaps(t *testing.T) {
 	m.awaitCopy("s")
 	m.there.ok(s.DeleteMsg(t.Context(), deleted))
 	m.here.until("the deletion is copied", func() bool { return m.here.state(m.here.named("s")).Msgs == 3 })
-	writing, stop := context.WithCancel(t.Context())
-	var writer sync.WaitGroup
-	defer writer.Wait()
+	stop := m.keepWriting(func(int) string { return "s.often" })
 	defer stop()
-	writer.Go(func() { // so that the copy always lags
-		for writing.Err() == nil {
-			_, _ = m.there.conn.Request("s.often", nil, time.Second) // the source is the truth, whatever it has got
-		}
-	})
 	m.here.ok(m.here.named("s").SecureDeleteMsg(t.Context(), deleted+1))
 	m.awaitStatus(fmt.Sprint("the copy lacks the message with sequence ", deleted+1))
 	stop()
-	writer.Wait()
 	m.there.ok(s.DeleteMsg(t.Context(), deleted+1))
 	m.awaitStatusWithout("the copy lacks")
 
@@ -82,8 +74,46 @@ func TestMoveWithManyGaps(t *testing.T) {
 	m.there.ok(s.DeleteMsg(t.Context(), erased))
 	m.says(0, "mirror promote old")
 	m.here.sameAs(m.there, "s")
-	m.there.ok(s.DeleteMsg(t.Context(), deleted-1))
-	m.awaitStatus(fmt.Sprint("still here, the first at sequence ", deleted-1))
+	m.there.ok(s.DeleteMsg(t.Context(), erased-1))
+	m.awaitStatus(fmt.Sprint("still here, the first at sequence ", erased-1))
+}
+
+// keepWriting publishes to the source without a pause until stop is called, so that the copy always lags.
+func (m *move) keepWriting(subject func(i int) string) (stop func()) {
+	writing, cancel := context.WithCancel(m.Context())
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for i := 0; writing.Err() == nil; i++ {
+			_, _ = m.there.conn.Request(subject(i), nil, time.Second) // the source is the truth, whatever it has got
+		}
+	})
+	return func() { cancel(); writer.Wait() }
+}
+
+// Goal: a bucket that is being written gets its deletions, warns of an erasure, and ends equal to its original.
+func TestMoveBusyBucket(t *testing.T) {
+	m := newMove(t, 1)
+	s := m.there.newStream(jetstream.StreamConfig{Name: "s", Storage: jetstream.MemoryStorage, MaxMsgsPerSubject: 1})
+	m.there.send("s.first", "")
+	deleted, erased := m.there.send("s.deleted", ""), m.there.send("s.erased", "")
+	m.says(0, m.add(""))
+	m.awaitCopy("s")
+	stop := m.keepWriting(func(i int) string { return fmt.Sprint("s.k", i%5000) })
+	defer stop()
+	copied := m.here.named("s")
+	m.here.until("values are replaced", func() bool { return m.here.state(copied).LastSeq > 6000 })
+	m.there.ok(s.DeleteMsg(t.Context(), deleted))
+	m.here.ok(copied.SecureDeleteMsg(t.Context(), erased))
+	m.awaitStatus(fmt.Sprint("the copy lacks the message with sequence ", erased))
+	m.here.until("the deletion is copied", func() bool {
+		_, err := copied.GetMsg(t.Context(), deleted)
+		return errors.Is(err, jetstream.ErrMsgNotFound)
+	})
+	m.there.ok(s.DeleteMsg(t.Context(), erased))
+	m.awaitStatusWithout("the copy lacks")
+	stop()
+	m.says(0, "mirror promote old")
+	m.here.sameAs(m.there, "s")
 }
 
 // Goal: a gap of any length is copied, backed up and restored. Method: a purge that moves the source's sequences far beyond the copy.

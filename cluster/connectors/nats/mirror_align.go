@@ -23,6 +23,8 @@ const (
 	expirySlack = 2 * time.Second
 )
 
+func (o *original) listsGaps() bool { return o.State.NumDeleted <= maxListedDeletions }
+
 // keptSpans returns the offsets below end at which the original has messages. ok is false if its description does not tell.
 func keptSpans(o *original, end record.Offset) (kept []stream.Span, ok bool) {
 	deleted, at := slices.Sorted(slices.Values(o.State.Deleted)), o.first()
@@ -50,7 +52,7 @@ func keptSpans(o *original, end record.Offset) (kept []stream.Span, ok bool) {
 //
 // A bucket that lags is left as it is: the source may have replaced a value with one that is not copied yet, and the key would vanish.
 func (c *streamCopy) align(ctx context.Context, lacking func([]record.Offset) error) (complete bool, _ error) {
-	if err := c.look(ctx, c.original.State.NumDeleted <= maxListedDeletions); err != nil {
+	if err := c.look(ctx, c.original.listsGaps()); err != nil {
 		return false, err
 	}
 	kept, listed := keptSpans(c.original, c.end)
@@ -68,10 +70,17 @@ func (c *streamCopy) align(ctx context.Context, lacking func([]record.Offset) er
 	default:
 		err = c.keep(ctx, stream.Align{Span: stream.Span{To: start}}, nil)
 	}
-	if err == nil && start > 0 {
-		err = c.target.Logs.Trim(ctx, c.topic.Partition(0), start)
+	if err == nil {
+		err = c.trim(ctx, start)
 	}
 	return listed || readTo == c.end, err
+}
+
+func (c *streamCopy) trim(ctx context.Context, start record.Offset) error {
+	if start <= 0 {
+		return nil
+	}
+	return c.target.Logs.Trim(ctx, c.topic.Partition(0), start)
 }
 
 // reading holds the options of keepRead.

@@ -60,6 +60,7 @@ type follower struct {
 	promoted   bool
 
 	refreshAt, alignAt time.Time
+	postponedAt        time.Time     // since when a bucket has lagged at each alignment
 	lacks              lackSearch    // of warnOfLacks
 	onlyHere           []string      // what the last search by watchRemovals has found
 	search             removalSearch // of watchRemovals
@@ -249,7 +250,7 @@ func (f *follower) follow(ctx context.Context) (progressed bool, err error) {
 		f.completeAt = time.UnixMilli(f.checkpoint.CheckedMs)
 	}
 	if c.end < goal {
-		err = f.copyPage(ctx)
+		err = f.copyPage(ctx, goal)
 	} else {
 		f.completeAt = f.task.Now()
 	}
@@ -271,12 +272,12 @@ func (f *follower) follow(ctx context.Context) (progressed bool, err error) {
 	return c.end > before, err
 }
 
-// copyPage appends the next page, up to a message that cannot be copied.
-func (f *follower) copyPage(ctx context.Context) (err error) {
+// copyPage appends the next page before end, up to a message that cannot be copied.
+func (f *follower) copyPage(ctx context.Context, end record.Offset) (err error) {
 	c := f.copy
 	p := page{to: c.original.first()}
-	if from := max(c.end, p.to); from < c.original.end() {
-		if p, err = c.read(ctx, from, c.original.end()); err != nil {
+	if from := max(c.end, p.to); from < end {
+		if p, err = c.read(ctx, from, end); err != nil {
 			return err
 		}
 	}
@@ -393,6 +394,7 @@ func (f *follower) refresh(ctx context.Context) error {
 		s.warnings = append(s.warnings, fmt.Sprintf("stream %s has too many gaps for the source to list, so its deletions are found by reading "+
 			"it, now at sequence %d of %d; the promotion finds all", f.name, f.readTo, c.end))
 	}
+	f.warnOfPostponement()
 	if dropped := c.original.droppedWarning(); dropped != "" {
 		s.warnings = append(s.warnings, "stream "+f.name+": "+dropped)
 	}
@@ -418,16 +420,24 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	removed := int64(c.original.end()) - int64(c.original.State.Msgs)
 	unchanged := c.original.first() <= f.trimmed && removed == f.removed
 	if more, err := f.hasMore(ctx); err != nil || !more && unchanged {
+		if err == nil {
+			f.postponedAt = time.Time{}
+		}
 		return err
 	}
 	defer func() { f.alignAt = began.Add(alignShare * f.task.Now().Sub(began)) }()
 	f.consumers.outdateSnapshots()
 	first := min(c.original.first(), c.end)
-	complete, err := c.align(ctx, nil)
-	if err != nil || c.bucketLags() {
-		return err
+	if c.bucketLags() {
+		return f.alignLagging(ctx)
 	}
-	if f.trimmed, f.removed = first, removed; complete {
+	complete, err := c.align(ctx, nil)
+	if err != nil {
+		return err
+	} else if c.bucketLags() {
+		return f.alignLagging(ctx)
+	}
+	if f.trimmed, f.removed, f.postponedAt = first, removed, (time.Time{}); complete {
 		f.readTo = 0
 		return nil
 	}

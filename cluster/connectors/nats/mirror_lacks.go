@@ -2,13 +2,15 @@ package nats
 
 // A copy rejects purges and deletions, but not an erasure, nor a consumer that takes from a work queue. Its follower therefore looks for
 // messages that only the original has. If the source lists its gaps, the copy is aligned first, and then a lower count shows that there
-// are some. Otherwise the counts prove little, so the original is read, a second at a time, whenever the copy has removed messages.
+// are some; a bucket that lags is compared whatever its count. Otherwise the counts prove little, so the original is read, a second at a
+// time, whenever the copy has removed messages.
 
 import (
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -29,14 +31,16 @@ func (f *follower) warnOfLacks(ctx context.Context) error {
 		return err
 	}
 	isShort := count+int64(c.original.end()-c.end) < int64(c.original.State.Msgs)
-	isListed := c.original.State.NumDeleted <= maxListedDeletions
-	if isListed && !isShort {
+	isListed := c.original.listsGaps()
+	if isListed && !isShort && !c.bucketLags() {
+		s.found = nil
 		return nil
 	}
 	if began := f.task.Now(); !began.Before(s.dueAt) {
 		if isListed {
-			err = s.compare(ctx, c)
-		} else {
+			isListed, err = s.compare(ctx, c)
+		}
+		if !isListed && err == nil {
 			until := began.Add(readingTime)
 			more := func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) }
 			err = s.read(ctx, c, int64(c.end)-count, more)
@@ -54,12 +58,21 @@ func (f *follower) warnOfLacks(ctx context.Context) error {
 	return err
 }
 
-func (s *lackSearch) compare(ctx context.Context, c *streamCopy) error {
-	complete, lacks, err := c.alignAll(ctx)
-	if complete && err == nil {
-		s.found = lacks
+// compare reports whether the source has listed its gaps.
+func (s *lackSearch) compare(ctx context.Context, c *streamCopy) (isListed bool, _ error) {
+	if err := c.look(ctx, true); err != nil {
+		return true, err
 	}
-	return err
+	kept, isListed := keptSpans(c.original, c.end)
+	if c.original.State.Deleted = nil; !isListed {
+		return false, nil
+	}
+	first := noLack
+	err := c.keep(ctx, stream.Align{Span: stream.Span{To: c.end}, Kept: kept, DryRun: true}, c.firstLack(ctx, &first))
+	if err == nil {
+		s.found = c.lackAt(first)
+	}
+	return true, err
 }
 
 // read goes on with a pass until more returns false. It stays before a message that the copy lacks, until the source has removed that.
