@@ -49,8 +49,9 @@ func (e *Engine) deadLetterRemedy(q *query, h *hosted) string {
 	topic := q.App + "-dead-letter"
 	where, deletion := "the records are in topic "+topic+"; ", "`millstream topic delete "+topic+" --yes`"
 	if rebuild := e.rebuildRemedy(q); rebuild != "" {
-		return where + rebuild + "; if a transform has put text into a column of another type, as a mask may, instead create the table " +
-			"and the view again, and list the table's columns with that one as VARCHAR; " + deletion + " only accepts that their rows stay missing or outdated"
+		return where + rebuild + "; if a transform has put text into a column of another type, as a mask may, instead create " +
+			"the table and the view again, and list the table's columns with that one as VARCHAR; " +
+			deletion + " only accepts that their rows stay missing or outdated"
 	}
 	if h.plan != nil && h.plan.combines {
 		where += "one from a repartition topic may stand for several rows, which return only if you create the view again; otherwise "
