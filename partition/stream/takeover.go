@@ -147,6 +147,9 @@ func (c *Core) compareWithReplaced(f *feed, a Tailed) {
 	const changed = "the source of stream %s has another consumer than before, or none, or other transforms: "
 	a.Unread()
 	switch l := c.legacyOf(f); {
+	case l.copied > 0 && a.Began > l.owed && a.Next < l.copied: // the replaced ones have ended in different places
+		c.notify(f.position, changed+"any messages from sequence %d to %d are not copied, and those from %d to %d may be copied twice",
+			f.source.Name, sequence(l.owed), a.Began, sequence(a.Next), l.copied)
 	case l.copied > 0 && a.Began > l.owed:
 		c.notify(f.position, changed+"any messages from sequence %d to %d are not copied", f.source.Name, sequence(l.owed), a.Began)
 	case a.Next < l.copied:

@@ -205,6 +205,17 @@ func TestSourceSplitInTwoSteps(t *testing.T) {
 	}
 }
 
+// Goal: a queue that begins between the ends of two replaced sources reports both the gap and the overlap.
+func TestQueueBetweenReplacedSources(t *testing.T) {
+	s := caughtUp(sourceOfA)
+	s.whileDown(func(*world) {}, filteredA)
+	s.whileDown(removing(Describe{}), filteredA)
+	s.whileDown(func(origin *world) {
+		got[Put](t, origin, PutQueue{Name: "q", Config: queue.Config{Start: queue.StartOffset, StartOffset: 4}})
+	}, config.StreamSource{Name: "a", Queue: "q"})
+	s.reports(t, "4 to 4 are not copied, and those from 5 to 5 may be copied twice")
+}
+
 // Goal: a wider source answers for each of its subjects, whichever source has read it last. Method: "s.k" is dropped from the sources,
 // by a removal or a narrower filter, and gets a record. That is purged or not. Then the remaining source is widened.
 func TestWidenedSourceAnswersForEachSubject(t *testing.T) {
