@@ -212,7 +212,8 @@ func keyReading(c connect.Config) string {
 func (t *target) noteKeyReading() {
 	was := t.Ledger.KeyReading
 	if t.Ledger.KeyReading = t.sink.keyReading; was != "" && was != t.sink.keyReading && !t.HasNoRows() {
-		t.Ledger.Warn("reading "+t.sink.keyReading, "has rows that were written with another key.converter or other transforms, and stay "+
+		subject := fmt.Sprint("reading ", t.sink.keyReading, " ", t.Ledger.Snapshot) // to accept one change accepts no later one
+		t.Ledger.Warn(subject, "has rows that were written with another key.converter or other transforms, and stay "+
 			"as they are. If their keys would now differ, updates and deletes miss them: "+rebuildWords)
 	}
 }
