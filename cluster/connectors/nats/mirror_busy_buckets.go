@@ -20,18 +20,18 @@ import (
 )
 
 const (
-	// maxCatchUp is the most sequences that a follower copies for an alignment.
-	maxCatchUp = 10_000
+	// A follower copies only so much for an alignment, since it is not throttled meanwhile. A longer lag shows in the status.
+	maxCatchUpSequences, maxCatchUpBytes = 10_000, 4 << 20
 	// postponementTime is how long a bucket's deletions wait before the status says so.
 	postponementTime = time.Minute
 )
 
 func (f *follower) alignLagging(ctx context.Context) error {
 	c := f.copy
-	if f.postponedAt.IsZero() && f.now.State == mirror.StateFollowing {
-		f.postponedAt = f.task.Now()
+	if f.now.State != mirror.StateFollowing || c.original.end()-c.end > maxCatchUpSequences {
+		return nil
 	}
-	if !c.original.listsGaps() || c.original.end()-c.end > maxCatchUp {
+	if f.postpone(); !c.original.listsGaps() {
 		return nil
 	}
 	if err := c.look(ctx, true); err != nil {
@@ -40,9 +40,9 @@ func (f *follower) alignLagging(ctx context.Context) error {
 	first, added := c.original.first(), stream.Span{From: c.end, To: c.original.end()}
 	kept, listed := keptSpans(c.original, added.To)
 	c.original.State.Deleted = nil
-	for before := record.Offset(-1); listed && before < c.end && c.end < added.To; {
-		before = c.end
-		if err := f.copyPage(ctx, added.To); err != nil {
+	for most := f.now.CopiedBytes + maxCatchUpBytes; listed && c.end < added.To && f.now.CopiedBytes < most; {
+		before := c.end
+		if err := f.copyPage(ctx, added.To); err != nil || c.end == before {
 			return err
 		}
 	}
@@ -70,6 +70,12 @@ func spansFrom(spans []stream.Span, from record.Offset) []stream.Span {
 	rest := slices.Clone(spans[at:])
 	rest[0].From = max(rest[0].From, from)
 	return rest
+}
+
+func (f *follower) postpone() {
+	if f.postponedAt.IsZero() {
+		f.postponedAt = f.task.Now()
+	}
 }
 
 func (f *follower) warnOfPostponement() {

@@ -147,7 +147,7 @@ func (f *follower) step(ctx context.Context) (progressed bool, err error) {
 		f.checkpoint, _ = mirror.StoredCheckpoint(f.site.stored, t.Partition(0))
 		f.audit = storedAudit(f.site.stored, t)
 		f.refreshAt, f.trimmed, f.removed, f.readTo, f.completeAt, f.measured = time.Time{}, 0, 0, 0, time.Time{}, measure{}
-		f.lacks = lackSearch{}
+		f.lacks, f.postponedAt = lackSearch{}, time.Time{}
 	}
 	if f.checkpoint.Stop != (mirror.Stop{}) {
 		return false, stop(f.checkpoint.Stop)
@@ -420,9 +420,6 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	removed := int64(c.original.end()) - int64(c.original.State.Msgs)
 	unchanged := c.original.first() <= f.trimmed && removed == f.removed
 	if more, err := f.hasMore(ctx); err != nil || !more && unchanged {
-		if err == nil {
-			f.postponedAt = time.Time{}
-		}
 		return err
 	}
 	defer func() { f.alignAt = began.Add(alignShare * f.task.Now().Sub(began)) }()
@@ -437,8 +434,8 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	} else if c.bucketLags() {
 		return f.alignLagging(ctx)
 	}
-	if f.trimmed, f.removed, f.postponedAt = first, removed, (time.Time{}); complete {
-		f.readTo = 0
+	if f.trimmed, f.removed = first, removed; complete {
+		f.readTo, f.postponedAt = 0, time.Time{}
 		return nil
 	}
 	if more, err := f.hasMore(ctx); err != nil || !more {
@@ -447,8 +444,10 @@ func (f *follower) alignIfDue(ctx context.Context) error {
 	until := f.task.Now().Add(readingTime)
 	more := func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) }
 	f.readTo, err = c.keepRead(ctx, f.readTo, reading{more: more})
-	if f.readTo == c.end {
-		f.readTo = 0
+	if c.bucketLags() {
+		f.postpone()
+	} else if err == nil && f.readTo == c.end {
+		f.readTo, f.postponedAt = 0, time.Time{}
 	}
 	return err
 }
@@ -459,7 +458,7 @@ func (f *follower) hasMore(ctx context.Context) (bool, error) {
 	count, _, err := f.site.target.Streams.Count(ctx, c.topic)
 	more := count+int64(c.original.end()-c.end) > int64(c.original.State.Msgs)
 	if err == nil && !more {
-		f.readTo = 0
+		f.readTo, f.postponedAt = 0, time.Time{}
 	}
 	return more, err
 }
