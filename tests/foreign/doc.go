@@ -30,6 +30,8 @@
 // What these clients do with Kafka and not with a member, so that no script does it:
 //   - librdkafka 2.0.2 pauses and resumes what it keeps in a cooperative rebalance. It then drops what it has fetched and
 //     not handed out, and goes on behind it: records are skipped. Its groups are eager here; newer releases do both.
+//   - librdkafka before 2.3.0 counts a batch as written whose connection broke. If the next leader rejects its retry while it starts,
+//     the response to the batch after it is fatal (confluentinc/librdkafka#4438). Its writer under kills sends one request at a time.
 //   - kafka-python 3.0.12 does not wait for a topic's metadata before it assigns, which shows in groups without an initial delay.
 //     It then assigns nothing, and may never join again. Its script asks for the partitions first.
 //   - Consumers of platformatic 1.35.0 do not get over a new leader epoch, so not over the kill of their only server.

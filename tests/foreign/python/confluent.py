@@ -33,7 +33,10 @@ def produce(address, topic, codec, n):
 
 def load(address, topic):
     watch_stdin()
-    p = ck.Producer({"bootstrap.servers": address, "enable.idempotence": True})
+    settings = {"bootstrap.servers": address, "enable.idempotence": True}
+    if ck.libversion()[1] < 0x02030000:  # see doc.go
+        settings["max.in.flight"] = 1
+    p = ck.Producer(settings)
     i = 0
     while not closed.is_set():
         send(p, topic, f"load-{i}")
