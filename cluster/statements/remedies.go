@@ -45,13 +45,21 @@ func (e *Engine) rebuildRemedy(q *query) string {
 	return ""
 }
 
+// skippedRowsRemedy is rebuildRemedy for rows that may not fit their table's declaration, which no snapshot corrects.
+func (e *Engine) skippedRowsRemedy(q *query) string {
+	rebuild := e.rebuildRemedy(q)
+	if rebuild == "" {
+		return ""
+	}
+	return rebuild + "; but if a transform such as a mask has put text into a column of another type, run CREATE OR REPLACE TABLE with " +
+		"the table's columns, and that one as VARCHAR"
+}
+
 func (e *Engine) deadLetterRemedy(q *query, h *hosted) string {
 	topic := q.App + "-dead-letter"
 	where, deletion := "the records are in topic "+topic+"; ", "`millstream topic delete "+topic+" --yes`"
-	if rebuild := e.rebuildRemedy(q); rebuild != "" {
-		return where + rebuild + "; if a transform has put text into a column of another type, as a mask may, instead create " +
-			"the table and the view again, and list the table's columns with that one as VARCHAR; " +
-			deletion + " only accepts that their rows stay missing or outdated"
+	if rebuild := e.skippedRowsRemedy(q); rebuild != "" {
+		return where + rebuild + "; " + deletion + " only accepts that their rows stay missing or outdated"
 	}
 	if h.plan != nil && h.plan.combines {
 		where += "one from a repartition topic may stand for several rows, which return only if you create the view again; otherwise "

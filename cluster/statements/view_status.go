@@ -173,7 +173,7 @@ func (e *Engine) queryProblem(q *query, h *hosted, r app.Report) problem {
 	case q.Trimmed != nil:
 		p.what, p.detail = lacksRecords, e.trimRemedy(q)
 	case r.Degraded.Any():
-		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, e.rebuildRemedy(q))
+		p.what, p.detail = fmt.Sprintf("is degraded (%s)", r.Degraded.Public()), cmp.Or(why, e.skippedRowsRemedy(q))
 		if p.detail == "" && h.deadLetters.Load() {
 			p.detail = e.deadLetterRemedy(q, h)
 		}

@@ -173,8 +173,8 @@ func (m *masking) warnOfNumbers(v data.Value, masked, name string) {
 	text, _ := v.Tree.(string)
 	if isField := name != ""; isField && m.guessesCards && bareNumber.MatchString(text) && findCards(nil, text) != nil {
 		m.warn(fmt.Sprintf("field %.100q has a number that MaskPattern has masked as a card, but that may be an amount or an id: if the "+
-			"field holds cards, put its whole path into the fields of an earlier step of the same type (in a change event's value as "+
-			"before.PATH and after.PATH); otherwise list the fields to search in fields", name))
+			"field holds cards, put its whole path, or that of the array around it, into the fields of an earlier step of the same type "+
+			"(in a change event's value as before.PATH and after.PATH); otherwise list the fields to search in fields", name))
 	}
 	if isJSON := v.Schema != nil && v.Schema.Name == data.NameJSON; isJSON && !json.Valid([]byte(masked)) && json.Valid([]byte(text)) {
 		m.warn(fmt.Sprintf("field %.100q is no longer valid JSON, since MaskPattern has masked a number or punctuation in it: list only the "+
