@@ -103,7 +103,18 @@ func (w franzWorker) consume(ctx context.Context) error {
 	return nil
 }
 
+// copy begins a new session if a transaction could not reach a killed broker. franz-go gives up then, and passes on only the error's text.
 func (w franzWorker) copy(ctx context.Context) error {
+	for {
+		err := w.copyInSession(ctx)
+		if err == nil || !strings.Contains(err.Error(), "unable to dial") {
+			return err
+		}
+		logError(err)
+	}
+}
+
+func (w franzWorker) copyInSession(ctx context.Context) error {
 	session, err := kgo.NewGroupTransactSession(w.groupOptions(kgo.TransactionalID(w.properties["transactional.id"]),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
