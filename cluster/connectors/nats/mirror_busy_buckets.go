@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// A follower copies only so much for an alignment, since it is not throttled meanwhile. A longer lag shows in the status.
+	// A follower copies only so much for an alignment, since it is not throttled meanwhile.
 	maxCatchUpSequences, maxCatchUpBytes = 10_000, 4 << 20
 	// postponementTime is how long a bucket's deletions wait before the status says so.
 	postponementTime = time.Minute
@@ -28,10 +28,10 @@ const (
 
 func (f *follower) alignLagging(ctx context.Context) error {
 	c := f.copy
-	if f.now.State != mirror.StateFollowing || c.original.end()-c.end > maxCatchUpSequences {
+	if f.now.State != mirror.StateFollowing {
 		return nil
 	}
-	if f.postpone(); !c.original.listsGaps() {
+	if f.postpone(); !c.original.listsGaps() || c.original.end()-c.end > maxCatchUpSequences {
 		return nil
 	}
 	if err := c.look(ctx, true); err != nil {
@@ -80,7 +80,7 @@ func (f *follower) postpone() {
 
 func (f *follower) warnOfPostponement() {
 	if !f.postponedAt.IsZero() && f.task.Now().Sub(f.postponedAt) > postponementTime {
-		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s is written without a pause, so the copy may still have what the source "+
-			"has deleted since %s; a pause or the promotion removes that", f.name, f.postponedAt.UTC().Format(time.RFC3339)))
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: the copy has lagged since %s, so it may still have what the source "+
+			"has deleted since then; that is removed when the writes pause, or at the promotion", f.name, f.postponedAt.UTC().Format(time.RFC3339)))
 	}
 }
