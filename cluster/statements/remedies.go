@@ -51,8 +51,8 @@ func (e *Engine) skippedRowsRemedy(q *query) string {
 	if rebuild == "" {
 		return ""
 	}
-	return rebuild + "; but if a transform such as a mask has put text into a column of another type, run CREATE OR REPLACE TABLE with " +
-		"the table's columns, and that one as VARCHAR"
+	return rebuild + "; but if a transform such as a mask has put text into a column of another type, declare the table again with all " +
+		"its columns: CREATE OR REPLACE TABLE name (..., that_column VARCHAR) WITH (KAFKA_TOPIC = 'its topic', FORMAT = 'DEBEZIUM')"
 }
 
 func (e *Engine) deadLetterRemedy(q *query, h *hosted) string {
