@@ -105,13 +105,14 @@ func (w franzWorker) consume(ctx context.Context) error {
 
 // copy begins a new session if a transaction could not reach a killed broker. franz-go gives up then, and passes on only the error's text.
 func (w franzWorker) copy(ctx context.Context) error {
-	for {
+	for ctx.Err() == nil {
 		err := w.copyInSession(ctx)
 		if err == nil || !strings.Contains(err.Error(), "unable to dial") {
 			return err
 		}
 		logError(err)
 	}
+	return nil
 }
 
 func (w franzWorker) copyInSession(ctx context.Context) error {
