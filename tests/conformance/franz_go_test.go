@@ -40,12 +40,17 @@ func TestFranzGoSuite(t *testing.T) {
 }
 
 // Goal: what passes on one member passes on three while they are killed in turns, with three replicas of everything.
-// Method: the same tests; every 20 s the next member is killed and started again on its directory.
+// Method: the same tests; every 20 s the next member is killed and started again on its directory, with a pause after each round.
+// As in Kafka, a new coordinator starts all sessions anew, so without the pause a static member that has left would keep its partitions.
 func TestFranzGoSuiteWhileMembersDie(t *testing.T) {
 	integration.Only(t)
-	suite, kills := franzGoSuite(t), 0
+	suite, kills, turns := franzGoSuite(t), 0, 0
 	c := harness.StartCluster(t)
 	runSuite(t, suite, c.Brokers(), 3, func() {
+		isPause := turns/3%2 == 1
+		if turns++; isPause {
+			return
+		}
 		c.Servers[kills%3].Kill()
 		c.Start(kills % 3)
 		kills++
