@@ -47,7 +47,7 @@ func run(words []string) error {
 	}
 	if slices.Equal(words, []string{"list"}) {
 		for _, s := range slices.Concat(checks, suites) {
-			fmt.Println(strings.TrimSpace(fmt.Sprintf("%-24s%s", s.name, strings.Join(s.folders, " "))))
+			fmt.Println(strings.TrimSpace(fmt.Sprintf("%-23s %s", s.name, strings.Join(s.folders, " "))))
 		}
 		return nil
 	}
