@@ -80,7 +80,7 @@ func (f *follower) postpone() {
 
 func (f *follower) warnOfPostponement() {
 	if !f.postponedAt.IsZero() && f.task.Now().Sub(f.postponedAt) > postponementTime {
-		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: the copy has lagged since %s, so it may still have what the source "+
-			"has deleted since then; that is removed when the writes pause, or at the promotion", f.name, f.postponedAt.UTC().Format(time.RFC3339)))
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: the copy has lagged since %s, so it may still have messages that the "+
+			"source has deleted; they are removed when the writes pause, or at the promotion", f.name, f.postponedAt.UTC().Format(time.RFC3339)))
 	}
 }
