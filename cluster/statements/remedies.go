@@ -52,7 +52,8 @@ func (e *Engine) skippedRowsRemedy(q *query) string {
 		return ""
 	}
 	return rebuild + "; but if a transform such as a mask has put text into a column of another type, declare the table again with all " +
-		"its columns: CREATE OR REPLACE TABLE name (..., that_column VARCHAR) WITH (KAFKA_TOPIC = 'its topic', FORMAT = 'DEBEZIUM')"
+		"its columns: CREATE OR REPLACE TABLE name (..., that_column VARCHAR) WITH (KAFKA_TOPIC = 'its topic', FORMAT = 'DEBEZIUM'), after " +
+		"changing or dropping the views that compute with that column"
 }
 
 func (e *Engine) deadLetterRemedy(q *query, h *hosted) string {
