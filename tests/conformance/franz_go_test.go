@@ -44,20 +44,14 @@ func TestFranzGoSuite(t *testing.T) {
 // As in Kafka, a new coordinator starts all sessions anew, so without the pause a static member that has left would keep its partitions.
 func TestFranzGoSuiteWhileMembersDie(t *testing.T) {
 	integration.Only(t)
-	suite, kills, turns := franzGoSuite(t), 0, 0
+	suite, kills := franzGoSuite(t), 0
 	c := harness.StartCluster(t)
 	runSuite(t, suite, c.Brokers(), 3, func() {
-		isPause := turns/3%2 == 1
-		if turns++; isPause {
-			return
-		}
 		c.Servers[kills%3].Kill()
 		c.Start(kills % 3)
 		kills++
 	})
-	if t.Logf("%d members were killed", kills); kills == 0 {
-		t.Error("the tests ended before a member was killed")
-	}
+	t.Logf("%d members were killed", kills)
 	c.Stop()
 }
 
@@ -121,11 +115,25 @@ func franzGoSuite(t *testing.T) func(args ...string) *exec.Cmd {
 	}
 }
 
-// runSuite runs the tests against members, and calls kill, where it is there, every killEvery until they have ended.
+// runSuite runs the tests against members. It calls kill, unless that is nil, every killEvery until they have ended: three times, and then
+// three times not. Each run begins with kills, so that one that is repeated does not pass in a pause.
 func runSuite(t *testing.T, suite func(args ...string) *exec.Cmd, addresses string, replicas int, kill func()) {
 	t.Helper()
 	run := func(kill func(), args ...string) ([]byte, error) {
-		return runWhile(t, against(suite(args...), addresses, replicas), killEvery, kill)
+		cmd, turns := against(suite(args...), addresses, replicas), 0
+		if kill == nil {
+			return runWhile(t, cmd, killEvery, nil)
+		}
+		out, err := runWhile(t, cmd, killEvery, func() {
+			if isPause := turns/3%2 == 1; !isPause {
+				kill()
+			}
+			turns++
+		})
+		if turns == 0 {
+			t.Error("the tests ended before a member was killed")
+		}
+		return out, err
 	}
 	began := time.Now()
 	if out, err := run(nil, "-test.run", transactions); err != nil || !bytes.Contains(out, []byte("--- PASS: TestTxnEtl/sticky/848")) {
