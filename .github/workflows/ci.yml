@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 150 # with empty caches
     # .ci/install knows Debian's packages. The gate needs root, and its tests need namespaces, mounts and new loop devices.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
       volumes: ["/dev:/dev"]
     defaults:
@@ -33,7 +33,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -22,7 +22,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true # go.mod names the oldest Go that works; a release needs the newest security fixes
           cache: false # nothing that another run has written goes into a release
       - name: Build the files
