@@ -2,7 +2,7 @@
 
 import sys
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from millstream import App, Context, PermanentError
 
@@ -26,7 +26,7 @@ def journal(ctx: Context[Journal], entry: Entry) -> None:
     if entry.text == "poison":
         raise PermanentError("this entry cannot be handled")
     if entry.due_ms:
-        ctx.timer(entry.text, at=datetime.fromtimestamp(entry.due_ms / 1000, timezone.utc), payload=Entry(entry.text))
+        ctx.timer(entry.text, at=datetime.fromtimestamp(entry.due_ms / 1000, UTC), payload=Entry(entry.text))
     else:
         ctx.state.lines.append(entry.text)
 

@@ -35,7 +35,7 @@ def ingest(_: dbapi.Connection, cursor: dbapi.Cursor) -> None:
             "level": [0.5, -1e300, None],
             "valid": [True, None, False],
             "day": [datetime.date(2024, 2, 29), None, datetime.date(1969, 12, 31)],
-            "taken": [datetime.datetime(2024, 3, 1, 10, 0, 0, 123456, datetime.timezone.utc), None, None],
+            "taken": [datetime.datetime(2024, 3, 1, 10, 0, 0, 123456, datetime.UTC), None, None],
             "raw": [b"\x00\xff", b"", None],
         }
     )

@@ -28,7 +28,7 @@ class Shape(NamedTuple):
     changes: st.SearchStrategy[Change]
 
 
-class Color(str, enum.Enum):
+class Color(str, enum.Enum):  # noqa: UP042, since users write both kinds
     RED = "red"
     BLUE = "blue"
 

@@ -5,7 +5,7 @@ import json
 import struct
 import urllib.request
 from dataclasses import dataclass, make_dataclass
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any
 
@@ -33,7 +33,7 @@ class Bill:
 BILL = Bill(
     Decimal("1234567890123456789012.50"),
     2**53 + 1,
-    datetime(2024, 3, 1, 12, 30, 0, 123000, timezone.utc),
+    datetime(2024, 3, 1, 12, 30, 0, 123000, UTC),
     date(2024, 4, 1),
     b"\xff\0",
     None,

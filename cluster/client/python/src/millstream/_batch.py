@@ -70,7 +70,7 @@ class Batch:
         self._free_bytes = limits.result_bytes - sum(map(len, states)) - _FRAMING_BYTES * len(bounds)
         self._lock = threading.Lock()
 
-    def jobs(self) -> list["Job"]:
+    def jobs(self) -> list[Job]:
         if self.actor.batch:
             return [self._rounds()]
         if self.actor.concurrency == 1:
@@ -154,7 +154,7 @@ class Batch:
         except _ResultFullError:
             self.closed = True
 
-    def _steps(self, activations: list[Activation]) -> "Job":
+    def _steps(self, activations: list[Activation]) -> Job:
         for activation in activations:
             while activation.next < activation.end and not (activation.stopped or self.closed or (self.overdue and self._started)):
                 self._started = True
@@ -163,7 +163,7 @@ class Batch:
     def _continues(self) -> bool:
         return not (self.closed or (self.overdue and self._progressed))
 
-    def _rounds(self) -> "Job":
+    def _rounds(self) -> Job:
         """Yields the steps of a batch handler. Timers and replies go to their own handlers, in their place among an actor's messages."""
         active = self._activations
         while self._continues() and (active := [each for each in active if each.next < each.end and not each.stopped]):
@@ -178,7 +178,7 @@ class Batch:
                     messages.append((activation, index))
             yield from self._bisect(messages)
 
-    def _bisect(self, messages: list[tuple[Activation, int]]) -> "Job":
+    def _bisect(self, messages: list[tuple[Activation, int]]) -> Job:
         """Yields one step for all messages, and if that fails, steps for their halves, until the failing ones are alone."""
         messages = [message for message in messages if not message[0].stopped]
         if messages and self._continues():

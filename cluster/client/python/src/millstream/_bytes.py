@@ -248,7 +248,7 @@ def _follow(plain: Any, pointer: str, path: list[str | int]) -> str | None:
             if isinstance(part, str):
                 return None
             part, pointer = part[step], pointer + pointer_step(step if isinstance(step, str) else str(step % len(part)))
-    except (LookupError, TypeError, ValueError, ZeroDivisionError):
+    except LookupError, TypeError, ValueError, ZeroDivisionError:
         return None
     return pointer
 
@@ -264,7 +264,7 @@ def _place(plain: Any, pointer: str) -> tuple[Any, Any]:
 def _text_at(plain: Any, pointer: str) -> str | None:
     try:
         owner, key = _place([plain], "/0" + pointer)
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         return None
     return owner[key] if isinstance(owner[key], str) else None
 

@@ -23,6 +23,7 @@ from ._shapes import (
     is_array_type,
     is_pydantic,
     types_in,
+    without_alias,
 )
 from .errors import EncodingError, InvalidMessageError, UsageError
 
@@ -65,6 +66,7 @@ def decoder(annotation: Any, what: str, raises: type[EncodingError] = EncodingEr
 
     With `exact`, a number without a declared type becomes a Decimal if a float would round it. `strict` is the option of msgspec.
     """
+    annotation = without_alias(annotation)
     if annotation == bytes | None:
         return lambda data: data
     decode = bytes if annotation is bytes else _reader(annotation, what, for_state=False, exact=exact, strict=strict).decode
@@ -150,10 +152,11 @@ def _parse_number(text: str) -> float | Decimal:
 
 def _reader(annotation: Any, what: str, *, for_state: bool, exact: bool = False, strict: bool = True) -> Reader:
     try:
+        annotation = without_alias(annotation)
         used = list(types_in(annotation, set()))
         if any(is_pydantic(each) for each in used):
             return _pydantic_reader(annotation, has_decimals=Decimal in used, has_arrays=for_state and any(map(is_array_type, used)))
-        members = typing.get_args(annotation) if typing.get_origin(annotation) in (typing.Union, types.UnionType) else ()
+        members = tuple(map(without_alias, typing.get_args(annotation))) if isinstance(annotation, types.UnionType) else ()
         if len(members) > 1 and all(dataclasses.is_dataclass(member) for member in members):
             return _union_reader(members, what, for_state=for_state, exact=exact, strict=strict)
         for each in used:
@@ -168,6 +171,8 @@ def _reader(annotation: Any, what: str, *, for_state: bool, exact: bool = False,
         return Reader(_with_defaults(decode, annotation, used), _with_defaults(lambda plain: _convert(plain, annotation), annotation, used))
     except (TypeError, NameError) as error:
         raise UsageError(f"{what} has a type that is not supported: {error}") from None
+    except RecursionError:  # in msgspec
+        raise UsageError(f"{what} has a type alias that refers to itself; use a dataclass for it, or put it in a pydantic model") from None
 
 
 def _convert(plain: Any, annotation: Any) -> Any:
@@ -175,6 +180,7 @@ def _convert(plain: Any, annotation: Any) -> Any:
 
 
 def _decode_other(annotation: Any, plain: Any) -> Any:
+    annotation = without_alias(annotation)
     kind, arguments = getattr(annotation, "__origin__", annotation), getattr(annotation, "__args__", ())
     if kind is deque:
         return deque(_convert(plain, types.GenericAlias(list, arguments or Any)))
@@ -238,7 +244,7 @@ def _pydantic_reader(annotation: Any, *, has_decimals: bool, has_arrays: bool) -
 
 def _union_reader(members: tuple[type, ...], what: str, *, for_state: bool, exact: bool, strict: bool) -> Reader:
     """Decodes one of several dataclasses, chosen by a Literal field that they all have."""
-    hints = {member: typing.get_type_hints(member) for member in members}
+    hints = {member: {name: without_alias(hint) for name, hint in typing.get_type_hints(member).items()} for member in members}
     for field in hints[members[0]]:
         if all(typing.get_origin(hints[member].get(field)) is Literal for member in members):
             tags = [(tag, member) for member in members for tag in typing.get_args(hints[member][field])]

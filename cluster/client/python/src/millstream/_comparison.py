@@ -69,7 +69,7 @@ class Comparison:
     __slots__ = ("_format", "_lean", "_seen", "differences", "essential", "notes")
 
     def __init__(
-        self, format: "StateFormat", state: Any, copy: Any, *, lean: bool = False, within: "tuple[Comparison, Path] | None" = None
+        self, format: StateFormat, state: Any, copy: Any, *, lean: bool = False, within: tuple[Comparison, Path] | None = None
     ) -> None:
         self.differences: list[Difference] = []
         self.notes: Notes = {}

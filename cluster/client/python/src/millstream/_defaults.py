@@ -104,7 +104,7 @@ def _is_same(a: Any, b: Any) -> bool:
 
 
 def _are_same(a: list[Any], b: list[Any]) -> bool:
-    return len(a) == len(b) and all(map(_is_same, a, b))
+    return len(a) == len(b) and all(map(_is_same, a, b, strict=True))
 
 
 def _captured(function: types.FunctionType) -> list[Any]:

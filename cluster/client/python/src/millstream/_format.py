@@ -7,6 +7,7 @@ To store a state:
    (_notes.py). A difference that is left is an error, or a warning if the package of 0.3.0 has accepted it.
 """
 
+import annotationlib
 import contextlib
 import dataclasses
 import functools
@@ -24,7 +25,7 @@ from ._defaults import Defaults, place_of
 from ._notes import STARS, Notes, encode_with_numbers, has_numbers, join, merge, split, with_numbers
 from ._placeholders import Warn, find, reconcile, with_secrets
 from ._restore import Restoration, warn_of_stars
-from ._shapes import COLLECTIONS, classes_in, fields_of, is_array_type, is_pydantic
+from ._shapes import COLLECTIONS, classes_in, fields_of, is_array_type, is_pydantic, without_alias
 from .errors import EncodingError, UsageError
 
 _SCALARS = (str, int, float, bool)
@@ -105,7 +106,7 @@ class StateFormat:
         except EncodingError:  # only the model around them can encode them, as with a list of secrets
             return type(a) is type(b) and len(fields_of(a) or ()) == len(fields_of(b) or ())
 
-    def of_attribute(self, owner: Any, name: str) -> "StateFormat":
+    def of_attribute(self, owner: Any, name: str) -> StateFormat:
         """Returns the format of an attribute that is no field, such as a private one of pydantic."""
         if (owner, name) not in self._attributes:
             private = getattr(owner, "__private_attributes__", {}).get(name)
@@ -121,7 +122,7 @@ class StateFormat:
             seen, seen_in_copy = getattr(state, "__dict__", state), getattr(copy, "__dict__", copy)
             # Later versions of the format depend on reference counts.
             same = type(state) is type(copy) and marshal.dumps(seen, 2) == marshal.dumps(seen_in_copy, 2)
-        except (EncodingError, ValueError):
+        except EncodingError, ValueError:
             return None
         if same and self._is_model and state.__pydantic_fields_set__ != copy.__pydantic_fields_set__:
             same = not self.keeps_fields_set()
@@ -205,11 +206,11 @@ def _ignores_unknown_fields(state: Any) -> bool:
 
 def _declared_type(owner: type, name: str) -> Any:
     for base in owner.__mro__:
-        if name in (declared := getattr(base, "__annotations__", {})):
+        if name in (declared := annotationlib.get_annotations(base, format=annotationlib.Format.FORWARDREF)):
             # Resolves only this annotation: others of the class may have names that exist only for a type checker.
             holder = type("Holder", (), {"__annotations__": {name: declared[name]}, "__module__": base.__module__})
             try:
-                return typing.get_type_hints(holder, include_extras=True)[name]
+                return without_alias(typing.get_type_hints(holder, include_extras=True)[name])
             except NameError as error:
                 raise UsageError(str(error)) from None
     return Any

@@ -54,7 +54,7 @@ def split(stored: bytes) -> tuple[bytes, Notes]:
     try:
         fields = raw_fields(stored)
         notes = msgspec.json.decode(fields.pop(_NOTES), type=dict)
-    except (KeyError, msgspec.DecodeError):  # the text is somewhere else, in a state of 0.3.0 or of another language
+    except KeyError, msgspec.DecodeError:  # the text is somewhere else, in a state of 0.3.0 or of another language
         return stored, {}
     return bytes(fields[_VALUE]) if fields.keys() == {_VALUE} else msgspec.json.encode(fields), notes
 
@@ -137,7 +137,7 @@ def array_of(items: list[Any], notes: Notes) -> Any:
         if kind != "f" and (array.astype("int64") if kind in "mM" else array).tolist() != items:
             return None
         return array if array.size else array.reshape(notes.get("shape", array.shape))
-    except (TypeError, ValueError, ArithmeticError):
+    except TypeError, ValueError, ArithmeticError:
         return None
 
 
@@ -167,7 +167,7 @@ def _refill(plain: Any, dumped: Any) -> Any:
     if plain is None and isinstance(dumped, float) and not math.isfinite(dumped):
         return float(dumped)
     if isinstance(plain, dict) and isinstance(dumped, dict) and len(plain) == len(dumped):
-        return dict(zip(plain, map(_refill, plain.values(), dumped.values()), strict=True))
+        return dict(zip(plain, map(_refill, plain.values(), dumped.values(), strict=True), strict=True))
     if isinstance(plain, list) and isinstance(dumped, (list, tuple, deque)) and len(plain) == len(dumped):
-        return list(map(_refill, plain, dumped))
+        return list(map(_refill, plain, dumped, strict=True))
     return plain

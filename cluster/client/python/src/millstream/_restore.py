@@ -25,7 +25,7 @@ _STARS = (STARS, STARS.encode())
 class Restoration:
     """Restores one state: first each value itself, and then its parts."""
 
-    def __init__(self, format: "StateFormat", warn: Warn) -> None:
+    def __init__(self, format: StateFormat, warn: Warn) -> None:
         self._format = format
         self._warn = warn
         self._restored: dict[tuple[str, ...], Any] = {}  # by their steps; their containers may not have them yet

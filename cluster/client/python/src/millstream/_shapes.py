@@ -49,9 +49,29 @@ def is_array_type(kind: object) -> bool:
     return isinstance(kind, type) and hasattr(kind, "__array_finalize__")
 
 
-def types_in(annotation: Any, seen: set[type]) -> Iterator[type]:
-    """Yields the classes that an annotation refers to, directly or through fields, once for each reference."""
+def without_alias(annotation: Any) -> Any:
+    """Returns what the name of a `type` statement stands for, with its arguments filled in. NumPy's NDArray is such a name."""
+    alias = typing.get_origin(annotation) or annotation
+    if not isinstance(alias, typing.TypeAliasType):
+        return annotation
+    arguments = dict(zip(alias.__type_params__, typing.get_args(annotation), strict=False))
+    value = alias.__value__
+    if isinstance(value, typing.TypeVar):
+        value = arguments.get(value, Any)
+    elif arguments and (parameters := getattr(value, "__parameters__", ())):
+        value = value[tuple(arguments.get(each, each) for each in parameters)]
+    return without_alias(value)
+
+
+def types_in(annotation: Any, seen: set[type], within: tuple[typing.TypeAliasType, ...] = ()) -> Iterator[type]:
+    """Yields the classes that an annotation refers to, directly or through fields, once for each reference.
+
+    `within` are the aliases on the way to it, since one may refer to itself.
+    """
     origin = typing.get_origin(annotation) or annotation
+    if isinstance(origin, typing.TypeAliasType) and origin not in within:
+        yield from types_in(without_alias(annotation), seen, (*within, origin))
+        return
     if is_array_type(origin):
         yield origin  # its arguments are a shape and a dtype
         return
@@ -68,7 +88,7 @@ def types_in(annotation: Any, seen: set[type]) -> Iterator[type]:
             yield from types_in(hint, seen)
     if origin is not typing.ClassVar:
         for argument in typing.get_args(annotation):
-            yield from types_in(argument, seen)
+            yield from types_in(argument, seen, within)
 
 
 def has_attributes(kind: type) -> bool:

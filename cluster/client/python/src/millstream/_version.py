@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from .actor import Actor
 
 
-def source_version(actors: Iterable["Actor"], register: pb.WorkerRegister) -> str:
+def source_version(actors: Iterable[Actor], register: pb.WorkerRegister) -> str:
     """Hashes the actor types' options, their handlers' files, and the imported modules in or below the folders of those files."""
     parts, files = {each.SerializeToString(deterministic=True) for each in register.types}, set[Path]()
     for actor in actors:

@@ -1,16 +1,18 @@
 """Actor types: their options, and what the signatures of their handlers declare."""
 
+import annotationlib
 import inspect
 import re
 import typing
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Generic, Literal, TypedDict, TypeVar, overload
+from typing import Any, Literal, TypedDict, TypeVar, overload
 
 from ._codec import decoder
 from ._proto import workers_pb2 as pb
 from ._replies import reply_check
+from ._shapes import without_alias
 from ._state import StateCodec
 from ._times import duration_ms
 from ._version import reads_fields_set
@@ -21,7 +23,6 @@ Function = Callable[..., Awaitable[None] | None]
 F = TypeVar("F", bound=Function)
 M = TypeVar("M", bound=Callable[[Any], Any])
 A = TypeVar("A", bound=Callable[..., Any])
-T = TypeVar("T")
 
 _POLICIES = {
     "fail": pb.WORKER_ERROR_POLICY_FAIL,
@@ -68,7 +69,7 @@ class ActorOptions(TypedDict, total=False):
 
 
 @dataclass(frozen=True)
-class Reply(Generic[T]):
+class Reply[T]:
     """The outcome of `Context.ask`. `ctx.sender` is the actor that was asked."""
 
     tag: str
@@ -121,7 +122,7 @@ class Actor:
         self.reply_handlers: dict[str, Handler] = {}
         self.timeout_ms = duration_ms(options.get("timeout", 30), "timeout")
 
-        state = options.get("state", next(iter(typing.get_args(context)), None))
+        state = without_alias(options.get("state", next(iter(typing.get_args(context)), None)))
         self.state: StateCodec | None = None
         if state not in (None, type(None), Any) or "initial" in options:
             self.state = StateCodec(
@@ -166,7 +167,7 @@ class Actor:
                 self.is_async = inspect.iscoroutinefunction(function)
             self._check_async(function)
             message = annotations[1] if len(annotations) == 2 else Any
-            reply = typing.get_type_hints(function, include_extras=True).get("return", Any)
+            reply = without_alias(typing.get_type_hints(function, include_extras=True).get("return", Any))
             returns_none = reply is type(None)
             reply = Any if returns_none else reply  # it may still call ctx.reply
             method = _Method(name, reply, returns_none, reply_check(name, reply))
@@ -200,7 +201,7 @@ class Actor:
 
         return register
 
-    def on_reply(self, asked: "Actor | str", /, *, method: str = "") -> Callable[[F], F]:
+    def on_reply(self, asked: Actor | str, /, *, method: str = "") -> Callable[[F], F]:
         """Decorates the handler of replies from an actor type, or from one of its methods. It takes (ctx, reply: Reply[T])."""
         name = asked.name if isinstance(asked, Actor) else asked
         name = f"{name}.{method}" if method else name
@@ -291,7 +292,7 @@ def _annotations(function: Function, counts: tuple[int, ...], expected: str) -> 
     """Returns the types of the arguments that a handler gets; Any for those without an annotation."""
     if not inspect.isroutine(function):
         raise UsageError(f'a handler must be a function, not {function!r}; options have names, as in @app.actor(topics=["a"])')
-    signature = inspect.signature(function)
+    signature = inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF)
     names = list(signature.parameters)[:2]
     try:
         signature.bind(*names)
@@ -300,7 +301,7 @@ def _annotations(function: Function, counts: tuple[int, ...], expected: str) -> 
     except TypeError:
         raise UsageError(f"{function.__name__} must take {expected}, not ({', '.join(signature.parameters)})") from None
     try:
-        hints = typing.get_type_hints(function, include_extras=True)
+        hints = {name: without_alias(hint) for name, hint in typing.get_type_hints(function, include_extras=True).items()}
     except NameError as error:
         raise UsageError(f"the annotations of {function.__name__}: {error}; define it at module level, above the handler") from None
     return [hints.get(name, Any) for name in names]
@@ -315,7 +316,7 @@ def _item_type(annotation: Any) -> Any:
         return Any
     if typing.get_origin(annotation) not in (list, Sequence):
         raise UsageError("a batch handler takes two lists, as in (contexts: list[Context[State]], messages: list[Message])")
-    return typing.get_args(annotation)[0]
+    return without_alias(typing.get_args(annotation)[0])
 
 
 def _validate(options: ActorOptions) -> None:
@@ -337,7 +338,9 @@ def _validate(options: ActorOptions) -> None:
             raise UsageError("timeout must be positive")
         if name == "expire_after" and duration_ms(value, name) < 1000:
             raise UsageError("expire_after must be at least a second")
-        if name == "state" and not (value is None or callable(value) or typing.get_origin(value)):
+        if name == "state" and not (
+            value is None or callable(value) or typing.get_origin(value) or isinstance(value, typing.TypeAliasType)
+        ):
             raise UsageError(f"state must be a type, not a value: state={type(value).__name__}")
         if name == "initial" and not callable(value):
             raise UsageError("initial must be a function, so that actors do not share one state: initial=lambda: ...")

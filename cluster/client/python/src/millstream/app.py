@@ -9,7 +9,7 @@ import platform
 import socket
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, overload
+from typing import Unpack, overload
 
 from ._proto import workers_pb2 as pb
 from ._signals import on_first_signal
@@ -20,9 +20,6 @@ from ._worker import Worker
 from .actor import Actor, ActorOptions, Function
 from .errors import UsageError
 from .security import Security
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 _MAX_BATCH_TIMEOUT_MS = 3_600_000  # that a node accepts
 
@@ -46,22 +43,22 @@ class App:
         self._worker: Worker | None = None
 
     @overload
-    def actor(self, function: Function, /, **options: "Unpack[ActorOptions]") -> Actor: ...
+    def actor(self, function: Function, /, **options: Unpack[ActorOptions]) -> Actor: ...
     @overload
-    def actor(self, /, **options: "Unpack[ActorOptions]") -> Callable[[Function], Actor]: ...
-    def actor(self, function: Function | None = None, /, **options: "Unpack[ActorOptions]") -> Actor | Callable[[Function], Actor]:
+    def actor(self, /, **options: Unpack[ActorOptions]) -> Callable[[Function], Actor]: ...
+    def actor(self, function: Function | None = None, /, **options: Unpack[ActorOptions]) -> Actor | Callable[[Function], Actor]:
         """Decorates a handler `(ctx, message)`. The annotation of `message` is the type that it is decoded to."""
         if function is None:
             return lambda function: self._add(Actor(function, options))
         return self._add(Actor(function, options))
 
-    def actor_type(self, name: str, /, **options: "Unpack[ActorOptions]") -> Actor:
+    def actor_type(self, name: str, /, **options: Unpack[ActorOptions]) -> Actor:
         """Declares a type whose handlers are all methods, which `Actor.method` adds. Give its state's type as `state`."""
         if not isinstance(name, str):
             raise UsageError('actor_type is no decorator: write account = app.actor_type("account", state=Account)')
         return self._add(Actor(None, {**options, "name": name}))
 
-    def batch_actor(self, *, distinct: bool = True, **options: "Unpack[ActorOptions]") -> Callable[[Function], Actor]:
+    def batch_actor(self, *, distinct: bool = True, **options: Unpack[ActorOptions]) -> Callable[[Function], Actor]:
         """Decorates a handler `(contexts, messages)`, which gets two lists of equal length.
 
         With `distinct`, a call has at most one message for each actor, so states can be read and written as arrays. Without it, a

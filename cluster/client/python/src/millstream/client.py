@@ -7,7 +7,7 @@ import time
 import uuid
 from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, TypeVar, overload
 
 import grpc
 import grpc.aio
@@ -44,7 +44,7 @@ class _BaseClient:
         self._nodes = Nodes(address, security)
         self._timeout = duration_ms(timeout, "timeout") / 1000
 
-    def _call(self, actor: Actor | str, id: str, message: object, reply: Any, request_id: str | None, method: str) -> "_Request[Any]":
+    def _call(self, actor: Actor | str, id: str, message: object, reply: Any, request_id: str | None, method: str) -> _Request[Any]:
         reply = actor._reply_type(method) if reply is Any and isinstance(actor, Actor) else reply
         decode = _decoder(reply)
 
@@ -55,19 +55,19 @@ class _BaseClient:
         request = pb.CallActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex)
         return _Request(self, "CallActor", request, pb.CallActorResponse, result)
 
-    def _send(self, actor: Actor | str, id: str, message: object, request_id: str | None, method: str) -> "_Request[None]":
+    def _send(self, actor: Actor | str, id: str, message: object, request_id: str | None, method: str) -> _Request[None]:
         to = self._address(actor, id, method)
         request = pb.SendToActorRequest(actor=to, message=encode(message), request_id=request_id or uuid.uuid4().hex)
         return _Request(self, "SendToActor", request, pb.SendToActorResponse, lambda _: None)
 
-    def _state(self, actor: Actor | str, id: str, as_type: Any) -> "_Request[Any]":
+    def _state(self, actor: Actor | str, id: str, as_type: Any) -> _Request[Any]:
         decode = actor.state.decode if as_type is Any and isinstance(actor, Actor) and actor.state else state_decoder(as_type)
         return self._snapshot(actor, id, lambda snapshot: decode(snapshot.state) if snapshot.HasField("state") else None)
 
-    def _timers(self, actor: Actor | str, id: str) -> "_Request[dict[str, datetime]]":
+    def _timers(self, actor: Actor | str, id: str) -> _Request[dict[str, datetime]]:
         return self._snapshot(actor, id, lambda snapshot: {timer.name: from_ms(timer.due_ms) for timer in snapshot.timers})
 
-    def _snapshot(self, actor: Actor | str, id: str, result: Callable[[pb.ActorSnapshot], T]) -> "_Request[T]":
+    def _snapshot(self, actor: Actor | str, id: str, result: Callable[[pb.ActorSnapshot], T]) -> _Request[T]:
         request = pb.GetActorStateRequest(actor=self._address(actor, id))
         return _Request(self, "GetActorState", request, pb.GetActorStateResponse, lambda response: result(response.actor))
 
@@ -78,7 +78,7 @@ class _BaseClient:
         return pb.ActorAddress(app=self._app, type=f"{name}.{method}" if method else name, id=id)
 
 
-class _Request(Generic[T]):
+class _Request[T]:
     """One request and its attempts. It decides when to retry, and leaves the waiting to its client."""
 
     def __init__(self, client: _BaseClient, method: str, message: Message, response: type[M], result: Callable[[M], T]) -> None:
@@ -171,7 +171,7 @@ class Client(_BaseClient):
             while self._channels:
                 self._channels.popitem()[1].close()
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -240,7 +240,7 @@ class AsyncClient(_BaseClient):
         while self._channels:
             await self._channels.popitem()[1].close(None)
 
-    async def __aenter__(self) -> "AsyncClient":
+    async def __aenter__(self) -> AsyncClient:
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from types import EllipsisType
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from ._bytes import encode_for_schema
 from ._codec import encode
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from ._activation import Activation
     from ._batch import Batch
 
-S = TypeVar("S")
 Key = str | bytes | dict[str, Any]
 Headers = Mapping[str, str | bytes | None] | Sequence[tuple[str, str | bytes | None]]
 
@@ -43,12 +42,12 @@ class Source(NamedTuple):
     offset: int
 
 
-class Context(Generic[S]):
+class Context[S]:
     """One actor handling one message. The state change and all effects are committed together, or not at all if the handler raises."""
 
     __slots__ = ("_activation", "_batch", "_effects", "_index", "_method", "_open")
 
-    def __init__(self, batch: "Batch", activation: "Activation", index: int) -> None:
+    def __init__(self, batch: Batch, activation: Activation, index: int) -> None:
         self._batch = batch
         self._activation = activation
         self._index = index

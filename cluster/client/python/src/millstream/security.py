@@ -39,7 +39,7 @@ class Security:
             raise UsageError("tls_key needs tls_cert")
 
     @classmethod
-    def from_environment(cls) -> "Security":
+    def from_environment(cls) -> Security:
         """Reads the variables that the command line uses, such as MILLSTREAM_TLS_CA and MILLSTREAM_USER."""
 
         def variable(name: str) -> str | None:

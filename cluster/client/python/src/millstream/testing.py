@@ -9,7 +9,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Coroutine, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
 from ._batch import Batch, Limits
@@ -26,7 +26,7 @@ from .errors import InvalidMessageError, LimitError, MillstreamError, ServerErro
 
 __all__ = ["Driver", "Failure", "Record"]
 
-_START = datetime(2025, 1, 1, tzinfo=timezone.utc)
+_START = datetime(2025, 1, 1, tzinfo=UTC)
 _EXPIRY = ""  # in place of a timer's name
 _MAX_TIMERS = 1000  # pending for one actor, as on a node
 _MAX_HOPS = 10_000

@@ -25,7 +25,7 @@ class Input:
     """The topic is a captured table: a message is the row, or None for a delete. The id then defaults to `id_from_key=True`."""
     method: str = ""
     """The method that gets the records. Default: the one in each record's header ms-method."""
-    same_ids_as: "Input | str | None" = None
+    same_ids_as: Input | str | None = None
     """The entry of `topics` in an earlier version. It declares that both give the same ids, as after the renaming of a field."""
 
     def __post_init__(self) -> None:
