@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -74,7 +75,8 @@ type librdkafka struct {
 }
 
 func startLibrdkafka(ctx context.Context, packages string, properties []string) (*librdkafka, error) {
-	cmd := exec.CommandContext(ctx, "python3", append([]string{"-c", librdkafkaScript, topic}, properties...)...)
+	python := filepath.Join(packages, "bin", "python3")
+	cmd := exec.CommandContext(ctx, python, append([]string{"-c", librdkafkaScript, topic}, properties...)...)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+packages)
 	in, err1 := cmd.StdinPipe()
 	out, err2 := cmd.StdoutPipe()

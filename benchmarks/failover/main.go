@@ -33,7 +33,7 @@ func main() {
 	flag.DurationVar(&c.rest, "rest", 11*time.Second, "time before each round: franz-go asks for metadata at most every 5 s, and twice")
 	flag.StringVar(&c.only, "only", "", "measure the pauses of one `failure` only, such as killed")
 	flag.IntVar(&c.megabytes, "megabytes", 1000, "how far a follower is behind; half as much is moved")
-	flag.StringVar(&c.python, "librdkafka", "", "`folder` of Python packages with confluent-kafka, such as $FOREIGN_CLIENTS/python")
+	flag.StringVar(&c.python, "librdkafka", "", "`folder` with confluent-kafka and bin/python3, such as $FOREIGN_CLIENTS/python")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 

@@ -37,15 +37,15 @@ func clients() []client {
 		{"kafkajs-2.2.4", []string{"none", "gzip", "snappy", "lz4"}, []string{"RoundRobinAssigner"}, everyStep,
 			node("kafkajs.js")},
 		// The newest for Node 20. Its zstd needs a newer Node, too. For groups see doc.go.
-		{"platformatic-1.35.0", []string{"none", "gzip", "snappy", "lz4"}, nil, everyStep, node("platformatic.js")},
+		{"platformatic-2.20.0", []string{"none", "gzip", "snappy", "lz4"}, nil, everyStep, node("platformatic.js")},
 		{
 			"confluent-kafka-2.16.2", everyCodec, []string{"cooperative-sticky", "range"}, everyStep,
 			python("python", "confluent.py"),
 		},
 		{"confluent-kafka-2.0.2", everyCodec, []string{"range"}, nil, python("python-old", "confluent.py")}, // see doc.go
-		{"kafka-python-3.0.12", everyCodec, []string{"roundrobin"}, everyStep, python("python", "kafkapython.py")},
+		{"kafka-python-3.0.13", everyCodec, []string{"roundrobin"}, everyStep, python("python", "kafkapython.py")},
 		{"kafka-python-2.0.2", everyCodec, []string{"roundrobin"}, nil, python("python-old", "kafkapython.py")},
-		{"aiokafka-0.14.0", everyCodec, []string{"roundrobin"}, everyStep, python("python", "aio.py")},
+		{"aiokafka-0.15.0", everyCodec, []string{"roundrobin"}, everyStep, python("python", "aio.py")},
 	}
 }
 
@@ -97,7 +97,8 @@ func node(file string) func(*testing.T, *client) func(...string) *exec.Cmd {
 
 func python(folder, file string) func(*testing.T, *client) func(...string) *exec.Cmd {
 	return func(t *testing.T, c *client) func(...string) *exec.Cmd {
-		path, packages := program(t, "python3"), library(t, folder)
+		packages := library(t, folder)
+		path := filepath.Join(packages, "bin", "python3")
 		module := map[string]string{
 			"confluent.py": "confluent_kafka", "kafkapython.py": "kafka", "aio.py": "aiokafka", "nats_steps.py": "nats",
 			"confluent_secured.py": "confluent_kafka", "aio_secured.py": "aiokafka", "nats_secured.py": "nats",

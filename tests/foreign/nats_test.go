@@ -19,7 +19,7 @@ import (
 func TestNATSClients(t *testing.T) {
 	const want = "ok request\nok publish\nok pull\nok redelivery\nok push\nok ordered\nok kv\nok manage\n"
 	for name, command := range map[string]func(*testing.T, *client) func(...string) *exec.Cmd{
-		"nats-py-2.17.0": python("python", "nats_steps.py"), "nats.js-3.4.0": node("nats_steps.js"),
+		"nats-py-2.17.0": python("python", "nats_steps.py"), "nats.js-3.5.0": node("nats_steps.js"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			script, address := command(t, nil), harness.FreeAddress(t)

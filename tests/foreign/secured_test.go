@@ -46,7 +46,7 @@ func securedClients() []securedClient {
 		{"java-3.9.1", "SaslAuthenticationException", "TopicAuthorizationException", scripted(javaSource("java", "3.9.1", "Logins.java"))},
 		{"java-4.4.0", "SaslAuthenticationException", "TopicAuthorizationException", scripted(javaSource("java", "4.4.0", "Logins.java"))},
 		{"kafkajs-2.2.4", "KafkaJSSASLAuthenticationError", "Topic authorization failed", scripted(node("kafkajs_secured.js"))},
-		{"aiokafka-0.14.0", "SaslAuthenticationFailed", "TopicAuthorizationFailed", scripted(python("python", "aio_secured.py"))},
+		{"aiokafka-0.15.0", "SaslAuthenticationFailed", "TopicAuthorizationFailed", scripted(python("python", "aio_secured.py"))},
 		{"confluent-kafka-2.16.2", librdkafkaWrong, librdkafkaDenied, scripted(python("python", "confluent_secured.py"))},
 		{"kcat", librdkafkaWrong, librdkafkaDenied, securedKcat},
 	}

@@ -15,7 +15,7 @@ var (
 	diskTools  = []string{"root", "mkfs.ext4", "strace"}
 	java       = []string{"javac", "mvn", "clients/java/3.9.1", "clients/java/4.4.0", "clients/kafka/3.9.1", "clients/kafka/4.4.0"}
 	connectJVM = slices.Concat(java, []string{"clients/connect/4.4.0", "clients/connect-file/4.3.1"})
-	python     = []string{"python3", "clients/python", "clients/python-old"}
+	python     = []string{"python-venv", "debian-python", "clients/python", "clients/python-old"}
 	clients    = slices.Concat(java, python, []string{"kcat", "npm", "clients/node"})
 	databases  = []string{"postgres", "mariadbd", "mysql-server"}
 	servers    = slices.Concat(databases, []string{"pgbouncer", "redis-server", "mosquitto", "mongod", "influxd", "carbon-cache", "python3"})
@@ -307,7 +307,7 @@ func protocolSuites(z *sizes) []step {
 		suite("foreign/records", 90, kafkaAPI+natsAPI+own+restAPI, clients,
 			foreign("", names(slices.Concat(groups, transactions, connect, secured, operations, single)...))),
 		suite("foreign/postgres", 40, "cluster/gateway/postgres/... cluster/statements/... topology/sql/..."+own,
-			[]string{"postgres", "python3", "javac", "mvn", "clients/python-postgres", "clients/jdbc/42.7.13"},
+			[]string{"postgres", "python-venv", "javac", "mvn", "clients/python-postgres", "clients/jdbc/42.7.13"},
 			foreign(names("PostgresClients"), ""),
 			goTest{packages: "./cluster/gateway/postgres/... ./topology/sql/pgcatalog"}),
 		suite("foreign/groups", 130, kafkaAPI+own, clients, foreign(names(groups...), "")),
@@ -436,7 +436,7 @@ func programSuites(z *sizes) []step {
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),
 		onlyFull(suite("jobs/lost-nodes", 0, "", nil, jobs(names("MemberIsLost"), "", "-lose-members"))),
 		suite("release/deploy", 20, "cmd/millstream/deploy/... cluster/observe/...",
-			[]string{"promtool", "docker-compose", "python3", "kubernetes-validate", "systemd-analyze"},
+			[]string{"promtool", "docker-compose", "python-venv", "kubernetes-validate", "systemd-analyze"},
 			goTest{packages: "./cmd/millstream/deploy"}),
 		suite("release/packages", 150, "cmd/release/... cmd/millstream/deploy/... tests/release",
 			[]string{"root", "modules/.", "modules/cmd/release", "helm", "python-venv", "python/newest"},

@@ -42,7 +42,7 @@ func workerCommands(t *testing.T) map[string][]string {
 			"java", "-XX:TieredStopAtLevel=1", "-Xmx128m", "-XX:+UseSerialGC", "-XX:-UsePerfData",
 			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classes + string(os.PathListSeparator) + jars, "Worker",
 		},
-		confluent: {"env", "PYTHONPATH=" + packages, "python3", "-B", "workers/worker.py"},
+		confluent: {"env", "PYTHONPATH=" + packages, filepath.Join(packages, "bin", "python3"), "-B", "workers/worker.py"},
 		franz:     {os.Args[0], workerArgument},
 	}
 }

@@ -56,12 +56,10 @@ func prints(t *testing.T, output string, env []string, program string, args ...s
 
 // withPython returns the environment in which python3 finds the clients of $FOREIGN_CLIENTS, or skips the test.
 func withPython(t *testing.T) []string {
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is not installed")
-	}
 	packages := filepath.Join(os.Getenv("FOREIGN_CLIENTS"), "python")
 	if _, err := os.Stat(filepath.Join(packages, "confluent_kafka")); err != nil {
 		t.Skip("confluent-kafka is not in $FOREIGN_CLIENTS; tests/foreign/fetch puts it there")
 	}
-	return []string{"PYTHONPATH=" + packages, "PYTHONDONTWRITEBYTECODE=1"}
+	path := filepath.Join(packages, "bin") + string(os.PathListSeparator) + os.Getenv("PATH")
+	return []string{"PATH=" + path, "PYTHONPATH=" + packages, "PYTHONDONTWRITEBYTECODE=1"}
 }
