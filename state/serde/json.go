@@ -64,7 +64,7 @@ func (s jsonSerde[T]) IsNull(v T) bool {
 }
 
 func (s jsonSerde[T]) Append(dst []byte, _ Info, v T) ([]byte, error) {
-	b, err := json.Marshal(v)
+	b, err := marshalJSON(v)
 	if err != nil {
 		return dst, fault.New(fault.InvalidRecord, "encode %s as JSON: %w", reflect.TypeFor[T](), err)
 	}
@@ -75,21 +75,21 @@ func (s jsonSerde[T]) Decode(b []byte, _ Info) (T, error) {
 	var v T
 	if err := json.Unmarshal(b, &v); err != nil {
 		kind := reflect.TypeFor[T]()
-		return v, fault.New(fault.InvalidRecord, "decode JSON into %s: %w", kind, jsonPlace(err))
+		return v, fault.New(fault.InvalidRecord, "decode JSON into %s: %w", kind, jsonPlace(kind, err))
 	}
 	return v, nil
 }
 
 // jsonPlace says where and why JSON was refused without quoting it: texts of encoding/json may hold parts of
 // the value, and values must not reach logs or headers.
-func jsonPlace(err error) error {
+func jsonPlace(into reflect.Type, err error) error {
 	var syntax *json.SyntaxError
 	if errors.As(err, &syntax) {
 		return fmt.Errorf("not JSON at byte %d", syntax.Offset)
 	}
 	var kind *json.UnmarshalTypeError
 	if errors.As(err, &kind) {
-		return fmt.Errorf("field %q at byte %d does not fit %s", kind.Field, kind.Offset, kind.Type)
+		return fmt.Errorf("field %q at byte %d does not fit %s", declaredPath(into, kind.Field), kind.Offset, kind.Type)
 	}
 	return errors.New("refused by the type's own decoder")
 }
