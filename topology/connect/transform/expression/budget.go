@@ -2,6 +2,7 @@ package expression
 
 import (
 	"errors"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -9,22 +10,28 @@ import (
 	"github.com/expr-lang/expr"
 	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/builtin"
+	"github.com/expr-lang/expr/vm/runtime"
 
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// The library bounds ranges and literals, but not text that doubles, loops over a record, or lists that hold the same list twice.
-// So each operand and result is charged by its size.
+// Each operand and result is charged by its size. The library's own limit is off: it does not bound loops over a record, and counts a
+// byte of text like an element of a range, so that no value suits both.
 const (
 	fullBudget = 64 << 20 // for all expressions of a transform on one record
 	valueCost  = 32       // of any value, in addition to the bytes of a text
+	fullRanges = 1 << 20  // the elements of all ranges of one expression
 	spendName  = "$spend"
+	rangeName  = "$range"
 )
 
 var errBudget = errors.New("it takes too much time or memory for this record: loop less, or over less")
 
 // budget is the remaining cost that a record may incur.
-type budget struct{ left int }
+type budget struct {
+	left     int
+	elements int // that ranges may still have
+}
 
 func (b *budget) pay(n int) error {
 	b.left -= n
@@ -32,6 +39,19 @@ func (b *budget) pay(n int) error {
 		return errBudget
 	}
 	return nil
+}
+
+// makeRange is the operator `..`.
+func (b *budget) makeRange(args ...any) (any, error) {
+	from, to := runtime.ToInt(args[0]), runtime.ToInt(args[1])
+	if to < from {
+		return []int{}, nil
+	}
+	if uint(to-from) >= uint(b.elements) { // as an int, the difference may overflow
+		return nil, b.pay(b.left + 1)
+	}
+	b.elements -= to - from + 1
+	return runtime.MakeRange(from, to), nil
 }
 
 func (b *budget) spend(x any) error { return b.weigh(x, 0) }
@@ -94,9 +114,9 @@ func (b *budget) functions(fromJSON func(...any) (any, error)) []expr.Option {
 			return args[0], b.pay(valueCost + len(text(args, 0))*args[1].(int))
 		}
 		return args[0], b.spend(args[0])
-	})}
+	}), expr.Function(rangeName, b.makeRange)}
 	for name, cost := range prepaid {
-		call := builtin.Builtins[builtin.Index[name]].Func
+		call := withoutLimit(builtin.Builtins[builtin.Index[name]])
 		if name == "fromJSON" {
 			call = fromJSON
 		}
@@ -108,6 +128,17 @@ func (b *budget) functions(fromJSON func(...any) (any, error)) []expr.Option {
 		}))
 	}
 	return options
+}
+
+// withoutLimit gives one form to the library's functions, of which some take its limit of memory.
+func withoutLimit(f *builtin.Function) func(...any) (any, error) {
+	if f.Safe == nil {
+		return f.Func
+	}
+	return func(args ...any) (any, error) {
+		result, _, err := f.Safe(math.MaxInt, args...)
+		return result, err
+	}
 }
 
 // metering rewrites an expression so that it charges the budget, and collects the names in it.
@@ -141,6 +172,10 @@ func (m *metering) Visit(node *ast.Node) {
 	switch n := (*node).(type) {
 	case *ast.ArrayNode, *ast.MapNode:
 		pay(node)
+	case *ast.BinaryNode:
+		if n.Operator == ".." {
+			ast.Patch(node, &ast.CallNode{Callee: &ast.IdentifierNode{Value: rangeName}, Arguments: []ast.Node{n.Left, n.Right}})
+		}
 	case *ast.BuiltinNode:
 		if prepaid[n.Name] != nil {
 			ast.Patch(node, &ast.CallNode{Callee: &ast.IdentifierNode{Value: "$" + n.Name}, Arguments: n.Arguments})

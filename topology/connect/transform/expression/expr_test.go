@@ -102,6 +102,7 @@ func TestBudget(t *testing.T) {
 	v := parsed(t, `{"s":"`+strings.Repeat("a", 1<<20)+`","l":[`+strings.Repeat("1,", 20_000)+`1]}`)
 	for _, source := range []string{
 		"reduce(1..60, #acc + #acc, 'a')", "reduce(1..60, [#acc, #acc], 1)", "reduce(1..60, concat(#acc, #acc), [1])", "1..1000000000",
+		"-9000000000000000000..9000000000000000000",
 		"reduce(1..60, toJSON(#acc), '\"')", "reduce(1..9000, [#acc], 1)", "replace(value.s, 'a', value.s)", "join(map(value.l, ''), value.s)",
 		"all(value.l, all(value.l, all(value.l, true)))", "any(value.l, value.s contains 'b')", "map(value.l, value.s)", "uniq(1..100000)",
 		"all(value.l, len(value.s) > 0)", "all(value.l, value[value.s] == nil)", "all(value.l, value.s[:1] == 'a')",

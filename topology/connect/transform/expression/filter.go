@@ -18,7 +18,7 @@ const (
 	mostSaved    = 16 << 20
 	recordIncome = 16 << 10
 	byteIncome   = 256
-	mostElements = 1 << 16 // of ranges and of lists that are made, for one record
+	mostElements = 1 << 16 // of ranges, for one record
 	mostSteps    = 10_000  // of all patterns
 )
 
@@ -43,7 +43,6 @@ func Filter(source string) (match func(*connect.Record) (bool, error), err error
 	if err != nil {
 		return nil, refuse("the filter %v", err)
 	}
-	m.vm.MemoryBudget = mostElements
 	saved := mostSaved
 	return func(r *connect.Record) (bool, error) {
 		seen := *r

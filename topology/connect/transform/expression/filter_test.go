@@ -41,3 +41,17 @@ func TestFilterBudget(t *testing.T) {
 		}
 	}
 }
+
+// Goal: text is charged by the budget alone, so a large record can be searched as a whole. Method: expressions that copy two megabytes.
+func TestFilterOfLargeText(t *testing.T) {
+	value := []byte(`{"a":"` + strings.Repeat("a", 2<<20) + `b"}`)
+	for _, source := range []string{`toJSON(value) contains "ab"`, `(value.a + value.a) endsWith "ab"`, `len(toBase64(value.a)) > 0`} {
+		match, err := Filter(source)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found, err := match(&connect.Record{Value: data.Value{Tree: value}}); err != nil || !found {
+			t.Errorf("%s: %t, %v", source, found, err)
+		}
+	}
+}

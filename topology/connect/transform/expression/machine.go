@@ -3,6 +3,7 @@ package expression
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -178,6 +179,10 @@ func (m *machine) admit(x any) any {
 
 // run hides the library's errors, since they quote values.
 func (m *machine) run(p *program) (any, error) {
+	m.vm.MemoryBudget, m.elements = math.MaxInt, fullRanges
+	if m.isSearch {
+		m.elements = mostElements
+	}
 	result, err := m.vm.Run(p.code, &m.scope)
 	if err == nil {
 		err = m.spend(result)
@@ -187,7 +192,7 @@ func (m *machine) run(p *program) (any, error) {
 	}
 	wrong, ok := errors.AsType[*file.Error](err)
 	switch {
-	case m.left < 0 || !ok || strings.HasPrefix(wrong.Message, "memory budget"):
+	case m.left < 0 || !ok:
 		return nil, fmt.Errorf("%s: %w", p.key, errBudget)
 	case strings.Contains(wrong.Message, "<nil>"):
 		return nil, fmt.Errorf("%s meets nil at %s: allow for it, as in value.a?.b or (value.n ?? 0)", p.key, place(wrong))
