@@ -103,9 +103,10 @@ func (u *upgrader) ServeHTTP(w nethttp.ResponseWriter, r *nethttp.Request) {
 	first := r.Clone(r.Context())
 	first.Body, first.Proto, first.ProtoMajor, first.ProtoMinor = io.NopCloser(bytes.NewReader(body)), "HTTP/2.0", 2, 0
 	early, _ := buffered.Peek(buffered.Reader.Buffered())
+	// With a BaseConfig the connection would belong to a copy of u.base, and get no GOAWAY from it.
 	//nolint:staticcheck // see upgrader.h2
 	u.h2.ServeConn(resumedConn{conn, io.MultiReader(bytes.NewReader(early), conn)}, &http2.ServeConnOpts{
-		Context: r.Context(), BaseConfig: u.base, UpgradeRequest: first, Settings: settings,
+		Context: r.Context(), Handler: u.base.Handler, UpgradeRequest: first, Settings: settings,
 	})
 }
 

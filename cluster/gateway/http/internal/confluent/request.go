@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -59,9 +60,19 @@ func (r Request) IsTrue(name string) bool { return strings.EqualFold(r.URL.Query
 func Decode(b []byte, into any, example string) error {
 	err := json.Unmarshal(b, into)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = errors.New(strings.TrimPrefix(e.Field[strings.LastIndex(e.Field, ".")+1:]+" cannot be this "+e.Value, " "))
+		err = errors.New(strings.TrimPrefix(lastName(e.Field)+" cannot be this "+e.Value, " "))
 	}
 	return Unreadable(err, example)
+}
+
+// lastName returns the last step of a path that is no index of a list.
+func lastName(path string) string {
+	for _, step := range slices.Backward(strings.Split(path, ".")) {
+		if strings.Trim(step, "0123456789") != "" {
+			return step
+		}
+	}
+	return ""
 }
 
 // Unreadable turns the reason why a body is invalid into schema.BadRequest. It returns nil for nil.
