@@ -165,7 +165,7 @@ func (u streamUser) queues() string {
 	for _, q := range mustCall(u, func(at broker.At, _ struct{}, done func([]stream.Listed, error)) {
 		u.m.cluster.ListQueues(own.Who, at.Deadline, done)
 	}, struct{}{}) {
-		names = append(names, fmt.Sprintf("%s/%s%s", q.Topic, q.Name, q.Client))
+		names = append(names, fmt.Sprintf("%s/%s%s", q.Topic, q.Name, string(q.Client)))
 	}
 	return strings.Join(names, " ")
 }

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
@@ -150,7 +151,8 @@ func decodeJSON(text string, into any) error {
 	err := d.Decode(into)
 	at := len(text)
 	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
-		at = max(0, int(wrong.Offset)-1)
+		_, size := utf8.DecodeLastRuneInString(text[:wrong.Offset])
+		at = int(wrong.Offset) - size
 	} else if err == nil {
 		rest := strings.TrimSpace(text[d.InputOffset():])
 		if rest == "" {

@@ -62,7 +62,7 @@ func (m *meter) show() {
 	if m.bytes {
 		counts = decor.CountersKibiByte("% .1f of % .1f")
 	}
-	m.bars = mpb.New(mpb.WithOutput(m.to), mpb.WithWidth(64), mpb.WithAutoRefresh())
+	m.bars = mpb.New(mpb.WithOutput(m.to), mpb.WithWidth(64), mpb.WithAutoRefresh(), mpb.ForceTTY())
 	m.bar = m.bars.AddBar(0, // so that it ends with end, and not by itself
 		mpb.BarRemoveOnComplete(),
 		mpb.PrependDecorators(decor.Name(m.what+" "), counts),
