@@ -18,8 +18,6 @@ import (
 //   - In a union of several types, each branch is a record with one field, whose name identifies the branch.
 //   - A boolean is one fixed byte. The library would decode every byte but 1 as false; here every byte but 0 is true, as in SQL.
 //   - Field i of a record is called fieldKey(i), or after its slot if the record is decoded into avroSlots.
-//
-// The library rejects an array of more than 4,096 items that take no bytes, such as nulls or empty records.
 type avroWire struct {
 	*avro.Schema
 	records map[string]*avroNode // by their names in this schema

@@ -93,7 +93,7 @@ func TestAvroBeyondTheLibrary(t *testing.T) {
 		{text: record("R", `{"type":"map","values":`+record("S", `"int"`, `"string"`)+`}`), payload: "\x02\x00\x00\x7e", want: `"a.b": it ends`},
 		{text: `["null",` + ints + `,{"type":"map","values":"int"}]`, payload: "\x04\x00", want: "{}"},
 		{text: `{"type":"array","items":` + ints + `}`, payload: "\x02\x02\x02\x01\x02\x04\x00\x04\x00\x02\x06\x00\x00", want: "[[1,2],[],[3]]"},
-		{text: `{"type":"array","items":"null"}`, payload: "\x82\x40\x00", want: "4096"},
+		{text: `{"type":"array","items":"null"}`, payload: "\x82\x80\x80\x01\x00", want: "far more values"},
 		{text: ints, payload: strings.Repeat("\x02\x00", 300_000) + "\x00", want: "[" + strings.Repeat("0,", 299_999) + "0]"},
 	})
 }

@@ -130,3 +130,12 @@ func TestEndlessRecord(t *testing.T) {
 		t.Error(err, readErr, decodeErr)
 	}
 }
+
+// Goal: a default that has no end is judged in a finite time. Method: a schema whose defaults refer to each other through a union.
+func TestEndlessDefault(t *testing.T) {
+	const text = `{"type":"record","name":"R","fields":[{"name":"a","default":{},"type":["R",
+		{"type":"record","name":"S","fields":[{"name":"a","default":{},"type":["R","S"]}]}]}]}`
+	if _, err := (Language{}).Parse(text, nil); err == nil {
+		t.Error("the schema is accepted")
+	}
+}

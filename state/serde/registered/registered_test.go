@@ -179,7 +179,7 @@ func TestErrors(t *testing.T) {
 	is(of(jsonOrders(r).Decode(good, orders)), "the record", "AVRO, not JSON")
 	is(of(avro.WithSchema[int](r, `"int"`).Decode(good, orders)), "the record", "schema 1")
 	is(of(avro.WithSchema[int](r, `"int"`).Append(nil, orders, 1)), "the serde", "not compatible")
-	is(of(avro.Of[int](r).Append(nil, orders, 1)), "the serde", "WithSchema")
+	is(of(avro.Of[chan int](r).Append(nil, orders, nil)), "the serde", "WithSchema")
 	is(of(jsonschema.Of[int](r, "{").Decode(good, orders)), "the serde", "no JSON Schema")
 	is(of(jsonOrders(r).Append(nil, serde.Info{Topic: "j"}, order{1, "secret"})), "the record", "/properties/item/enum")
 	enum := `{"type":"record","name":"r","fields":[{"name":"item","type":{"type":"enum","name":"e","symbols":["ab"]}}]}`
