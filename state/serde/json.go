@@ -16,7 +16,7 @@ import (
 // its nil is null (no bytes), not the text "null". Decoding ignores fields that T does not have, so that
 // producers may add some.
 func JSON[T any]() Serde[T] {
-	s := jsonSerde[T]{}
+	s := jsonSerde[T]{unusable: checkTags(reflect.TypeFor[T]())}
 	switch reflect.TypeFor[T]().Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:
 		s.nillable = true
@@ -54,7 +54,10 @@ func jsonCarries(t reflect.Type) bool {
 	return true
 }
 
-type jsonSerde[T any] struct{ nillable bool }
+type jsonSerde[T any] struct {
+	nillable bool
+	unusable error
+}
 
 // Format names the encoding; see the function Format.
 func (jsonSerde[T]) Format() string { return "json" }
@@ -64,6 +67,9 @@ func (s jsonSerde[T]) IsNull(v T) bool {
 }
 
 func (s jsonSerde[T]) Append(dst []byte, _ Info, v T) ([]byte, error) {
+	if s.unusable != nil {
+		return dst, s.unusable
+	}
 	b, err := marshalJSON(v)
 	if err != nil {
 		return dst, fault.New(fault.InvalidRecord, "encode %s as JSON: %w", reflect.TypeFor[T](), err)
@@ -73,6 +79,9 @@ func (s jsonSerde[T]) Append(dst []byte, _ Info, v T) ([]byte, error) {
 
 func (s jsonSerde[T]) Decode(b []byte, _ Info) (T, error) {
 	var v T
+	if s.unusable != nil {
+		return v, s.unusable
+	}
 	if err := json.Unmarshal(b, &v); err != nil {
 		kind := reflect.TypeFor[T]()
 		return v, fault.New(fault.InvalidRecord, "decode JSON into %s: %w", kind, jsonPlace(kind, err))

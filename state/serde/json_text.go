@@ -5,69 +5,76 @@ import (
 	"encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
-	"errors"
 	"reflect"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // marshalJSON is json.Marshal, except that a byte that is not UTF-8 becomes the escape \ufffd, as it did before Go 1.27, and not that
 // character itself. The bytes of a key choose its partition and find its state, so they must not depend on the compiler.
-// The keys of a map are the exception: the encoder rewrites them when it sorts them.
+// In a value that has both such a byte and that character, both are escaped: they look the same here.
 func marshalJSON(v any) ([]byte, error) {
+	replacement := []byte(string(utf8.RuneError))
 	b, err := json.Marshal(v)
-	if err != nil || !bytes.Contains(b, []byte(string(utf8.RuneError))) {
+	if err != nil || !bytes.Contains(b, replacement) {
 		return b, err
 	}
-	return jsonv2.Marshal(v, json.DefaultOptionsV1(), escapingInvalidText)
+	if _, err := jsonv2.Marshal(v, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false)); err == nil {
+		return b, nil
+	}
+	return bytes.ReplaceAll(b, replacement, []byte(`\ufffd`)), nil
 }
 
-var escapingInvalidText = jsonv2.WithMarshalers(jsonv2.MarshalToFunc(func(out *jsontext.Encoder, pointer any) error {
-	v := reflect.ValueOf(pointer)
-	encodesItself := v.Type().Implements(writesJSON) || v.Type().Implements(writesText)
-	if v = v.Elem(); encodesItself || v.Kind() != reflect.String || utf8.ValidString(v.String()) {
-		return errors.ErrUnsupported // the default applies
+// checkTags refuses a name in a tag that Go ignored before 1.27. What was stored under the field's own name would be read as zero.
+func checkTags(t reflect.Type) error {
+	isUnusual := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", r)
 	}
-	return out.WriteValue(quoteInvalidText(v.String()))
-}))
-
-func quoteInvalidText(s string) []byte {
-	quoted := []byte{'"'}
-	for s != "" {
-		r, size := utf8.DecodeRuneInString(s)
-		if r == utf8.RuneError && size == 1 {
-			quoted = append(quoted, `\ufffd`...)
-		} else {
-			one, _ := json.Marshal(s[:size]) // a string cannot fail
-			quoted = append(quoted, one[1:len(one)-1]...)
+	hasOwnForm := func(t reflect.Type) bool { return reflect.PointerTo(t).Implements(writesJSON) }
+	for _, f := range fieldsWithin(t, hasOwnForm, map[reflect.Type]bool{}) {
+		if name := taggedName(f); f.IsExported() && strings.ContainsFunc(name, isUnusual) {
+			return fault.New(fault.InvalidRequest, "%w: the field %s within %s has the JSON name %q, which depends on the version of Go",
+				ErrUnusable, f.Name, t, name).
+				WithHint("name it %q, as builds before Go 1.27 stored it; or give the type MarshalJSON and UnmarshalJSON", f.Name)
 		}
-		s = s[size:]
 	}
-	return append(quoted, '"')
+	return nil
 }
 
 // declaredPath keeps those steps of an error's path that are fields within t. The others are indexes, or keys of maps, which are data.
 func declaredPath(t reflect.Type, path string) string {
 	names := map[string]bool{}
-	addFieldNames(t, names, map[reflect.Type]bool{})
+	for _, f := range fieldsWithin(t, func(reflect.Type) bool { return false }, map[reflect.Type]bool{}) {
+		names[strings.ToLower(f.Name)], names[strings.ToLower(taggedName(f))] = true, true
+	}
 	isData := func(step string) bool { return !names[strings.ToLower(step)] }
 	return strings.Join(slices.DeleteFunc(strings.Split(path, "."), isData), ".")
 }
 
-func addFieldNames(t reflect.Type, names map[string]bool, seen map[reflect.Type]bool) {
-	if seen[t] {
-		return
+func taggedName(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	return name
+}
+
+// fieldsWithin returns the fields that JSON may have in t, at any depth. It does not look into the types that skip names.
+func fieldsWithin(t reflect.Type, skip func(reflect.Type) bool, seen map[reflect.Type]bool) (all []reflect.StructField) {
+	if seen[t] || skip(t) {
+		return nil
 	}
 	seen[t] = true
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		addFieldNames(t.Elem(), names, seen)
+		return fieldsWithin(t.Elem(), skip, seen)
 	case reflect.Struct:
 		for f := range t.Fields() {
-			tagged, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			names[strings.ToLower(f.Name)], names[strings.ToLower(tagged)] = true, true
-			addFieldNames(f.Type, names, seen)
+			if (f.IsExported() || f.Anonymous) && f.Tag.Get("json") != "-" {
+				all = append(append(all, f), fieldsWithin(f.Type, skip, seen)...)
+			}
 		}
 	}
+	return all
 }

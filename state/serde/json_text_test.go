@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -19,12 +20,33 @@ func TestJSONOfInvalidText(t *testing.T) {
 		Own   shouted
 		Tags  map[string][]string
 	}
-	k := key{"Jos\xe9 <é\ufffd>\n", new(town("K\xf6ln")), "\xff\xfe", "\xff", map[string][]string{"a": {"\ufffd", "a\xc3"}, "b": nil}}
-	const replacement = "\ufffd"
-	const want = `{"Name":"Jos\ufffd \u003cé` + replacement + `\u003e\n","Town":"K\ufffdln","Other":"\ufffd\ufffd","Own":"HEY",` +
-		`"Tags":{"a":["` + replacement + `","a\ufffd"],"b":null}}`
-	if got, err := JSON[key]().Append(nil, Info{}, k); err != nil || string(got) != want {
-		t.Errorf("got  %s, %v\nwant %s", got, err, want)
+	for want, k := range map[string]key{
+		`{"Name":"Jos\ufffd \u003cé","Town":"K\ufffdln","Other":"\ufffd\ufffd","Own":"HEY","Tags":{"b":null,"\ufffd":["a\ufffd"]}}`: {
+			"Jos\xe9 <é", new(town("K\xf6ln")), "\xff\xfe", "\xff", map[string][]string{"\xe4": {"a\xc3"}, "b": nil},
+		},
+		"{\"Name\":\"\ufffd\"" + `,"Town":null,"Other":null,"Own":"HEY","Tags":null}`: {Name: "\ufffd"},
+	} {
+		if got, err := JSON[key]().Append(nil, Info{}, k); err != nil || string(got) != want {
+			t.Errorf("got  %s, %v\nwant %s", got, err, want)
+		}
+	}
+}
+
+// Goal: a field that Go 1.26 stored under another name is not read as zero. Method: a tag with a symbol, beside one with letters.
+func TestJSONNameThatDependsOnGo(t *testing.T) {
+	type reading struct {
+		Heat int `json:"°C"`
+	}
+	s := JSON[map[string][]reading]()
+	_, readErr := s.Decode([]byte(`{"a":[{"Heat":21}]}`), Info{})
+	if _, err := s.Append(nil, Info{}, map[string][]reading{}); !errors.Is(err, ErrUnusable) || !errors.Is(readErr, ErrUnusable) {
+		t.Errorf("got %v and %v", err, readErr)
+	}
+	type letters struct {
+		Size int `json:"größe ($)"`
+	}
+	if got, err := JSON[letters]().Decode([]byte(`{"größe ($)":2}`), Info{}); err != nil || got.Size != 2 {
+		t.Errorf("got %v, %v", got, err)
 	}
 }
 
