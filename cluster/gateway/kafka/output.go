@@ -3,6 +3,7 @@ package kafka
 import (
 	"encoding/binary"
 	"net"
+	"reflect"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,7 +59,12 @@ func (o *output) message(m kmsg.Response) {
 			told.SetThrottle(o.throttleMs)
 		}
 	}
-	o.head = m.AppendTo(o.head)
+	head := m.AppendTo(o.head)
+	if head == nil {
+		replaceLongStrings(reflect.ValueOf(m).Elem())
+		head = m.AppendTo(o.head)
+	}
+	o.head = head
 }
 
 // splice puts data behind what has been encoded so far, without copying it.
