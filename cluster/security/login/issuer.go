@@ -183,6 +183,9 @@ func readBounded(name string, from io.Reader) ([]byte, error) {
 // errNoKeys is the error for a readable key set without a usable key. The issuer's earlier keys then count as withdrawn.
 var errNoKeys = errors.New("the set has no public key for signatures: RSA of 2048 bits or more, ECDSA or Ed25519")
 
+// The library passes over RSA keys of more than 4,096 bits, which some issuers have. The limit here is OpenSSL's.
+func init() { jose.MaxRSAModulusBits = max(jose.MaxRSAModulusBits, 16384) }
+
 // parseKeys skips unusable keys, as RFC 7517, 5 says.
 func parseKeys(document []byte) ([]jose.JSONWebKey, error) {
 	var set struct {
