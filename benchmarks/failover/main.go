@@ -30,7 +30,7 @@ func main() {
 	c.Register(flag.CommandLine)
 	flag.IntVar(&c.rounds, "rounds", 20, "how often each client loses its leader in each way; a fifth as often to a freeze")
 	flag.DurationVar(&c.idle, "idle", 30*time.Second, "how long the idle nodes are measured")
-	flag.DurationVar(&c.rest, "rest", 11*time.Second, "time before each round: franz-go asks for metadata at most every 5 s, and twice")
+	flag.DurationVar(&c.rest, "rest", 11*time.Second, "time before each round: franz-go asks for metadata at most every 5 s")
 	flag.StringVar(&c.only, "only", "", "measure the pauses of one `failure` only, such as killed")
 	flag.IntVar(&c.megabytes, "megabytes", 1000, "how far a follower is behind; half as much is moved")
 	flag.StringVar(&c.python, "librdkafka", "", "`folder` with confluent-kafka and bin/python3, such as $FOREIGN_CLIENTS/python")

@@ -36,8 +36,7 @@ func clients() []client {
 		{"java-4.4.0", everyCodec, javaStrategies, everyStep, javaOf("4.4.0")},
 		{"kafkajs-2.2.4", []string{"none", "gzip", "snappy", "lz4"}, []string{"RoundRobinAssigner"}, everyStep,
 			node("kafkajs.js")},
-		// The newest for Node 20. Its zstd needs a newer Node, too. For groups see doc.go.
-		{"platformatic-2.20.0", []string{"none", "gzip", "snappy", "lz4"}, nil, everyStep, node("platformatic.js")},
+		{"platformatic-2.20.0", everyCodec, nil, everyStep, node("platformatic.js")}, // for groups see doc.go
 		{
 			"confluent-kafka-2.16.2", everyCodec, []string{"cooperative-sticky", "range"}, everyStep,
 			python("python", "confluent.py"),

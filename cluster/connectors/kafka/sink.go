@@ -152,8 +152,7 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 }
 
 // produce queues all records before it handles any response. An error fails everything queued for its partition, and a record
-// queued later would overtake those. produce has its own timeout, because the client's counts from a record's timestamp and would
-// fail every old record.
+// queued later would overtake those. Its timeout covers the whole batch.
 func (s *sink) produce(ctx context.Context, batch []*kgo.Record) ([]error, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*messages.Timeout, errors.New("it has not taken the records within a minute"))
 	defer cancel()
