@@ -1,5 +1,7 @@
 """What a handler can read and do."""
 
+from __future__ import annotations  # so that mocks can read the signature of Context
+
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
