@@ -37,9 +37,9 @@ var filteredColumns = []filteredColumn{
 	{"price", "numeric(9,2)", "DECIMAL(9,2)", []string{"-9999999.00", "-1.29", "-1.28", "-0.01", "0.00", "1.28", "9999999.99"},
 		[]string{"@", "bucket(@,4)", "truncate(@,50)"}},
 	{"amount", "numeric(38,4)", "DECIMAL(38,4)", []string{
-		"-9999999999999999999999999999999999.9999", "-922337203685477.5809", "-0.0001", "0.0128", "922337203685477.5808",
+		"-9999999999999999999999999999999999.9900", "-922337203685477.5809", "-0.0001", "0.0128", "922337203685477.5808",
 		"9999999999999999999999999999999999.9999",
-	}, []string{"@", "bucket(@,4)"}},
+	}, []string{"@", "bucket(@,4)", "truncate(@,50)"}},
 	{"word", "text", "STRING", []string{
 		"", strings.Repeat("a", 300) + "b", "a/b c=%", strings.Repeat("é", 70), "z" + strings.Repeat("\U0010FFFF", 70),
 		strings.Repeat("\uD7FF", 70), strings.Repeat("\U0010FFFF", 70),
@@ -122,16 +122,17 @@ func insertFiltered(id int) string {
 	return "INSERT INTO filtered VALUES (" + strings.Join(values, ", ") + ");"
 }
 
-var misreadBefore1970 = []string{"by_day_seen", "by_day_sent", "by_month_seen"}
+// misread are the tables that a release of DuckDB filters wrongly, in the order of their warnings: 2.0 the last, and 1.5 the others.
+var misread = []string{"by_day_seen", "by_day_sent", "by_month_seen", "by_truncate_amount_50"}
 
-// checkEarlyTimes expects a warning for exactly the tables that DuckDB misreads, and that its remedy works.
-func checkEarlyTimes(w *world, d *database, tables map[string][]filteredColumn) {
-	w.awaitTask("does not warn of the times before 1970", func(task report.TaskState) bool {
-		return slices.EqualFunc(task.Warnings, misreadBefore1970, func(warning, table string) bool { return strings.Contains(warning, table) })
+// checkMisread expects a warning for exactly those tables, and that its remedy works.
+func checkMisread(w *world, d *database, tables map[string][]filteredColumn) {
+	w.awaitTask("does not warn of the tables that DuckDB misreads", func(task report.TaskState) bool {
+		return slices.EqualFunc(task.Warnings, misread, func(warning, table string) bool { return strings.Contains(warning, table) })
 	})
-	duck, warning := lakereaders.DuckDB(w.t, w.catalog), w.task().Warnings[0]
+	duck, warning := lakereaders.DuckDB(w.t, w.catalog), w.task().Warnings[len(misread)-1]
 	compare := func() (err error) {
-		for _, table := range misreadBefore1970 {
+		for _, table := range misread {
 			c := tables[table][0]
 			for _, condition := range []string{" = ", " >= "} {
 				want := d.rows("filtered", c.name+condition+c.literal("", c.values[1]))
@@ -141,7 +142,7 @@ func checkEarlyTimes(w *world, d *database, tables map[string][]filteredColumn) 
 		return err
 	}
 	if compare() == nil {
-		w.t.Error("DuckDB finds times before 1970 now, so the warning should name the releases that do not")
+		w.t.Error("DuckDB finds wide decimals now, so the warning should name the releases that do not")
 	}
 	_, err := duck.SQL(regexp.MustCompile(`SET [^;]+`).FindString(warning))
 	if err = errors.Join(err, compare()); err != nil {
@@ -155,11 +156,8 @@ func canFilter(reader, table, filter string) bool {
 	case "PyIceberg": // its parser has no binary literal
 		return !strings.HasPrefix(filter, "raw ") || strings.HasSuffix(filter, "NULL")
 	case "DuckDB":
-		// 1.5.5 has an internal error when it truncates a negative decimal. And it looks for a time before 1970 in another day or month than
-		// the specification and the other readers do.
-		isByDate := slices.Contains(misreadBefore1970, table)
-		isMisread := table == "by_truncate_price_50" && strings.Contains(filter, "'-") || isByDate && strings.Contains(filter, "'1969")
-		return !isMisread
+		// 2.0 truncates a decimal as if it had 64 bits. That is an internal error for a narrower one, and loses rows of a wider one.
+		return table != "by_truncate_price_50" && table != "by_truncate_amount_50" || strings.HasSuffix(filter, "NULL")
 	}
 	return true
 }
@@ -219,7 +217,7 @@ func checkFilters(w *world) {
 	if err := w.compareFilters(w.readers, tables, d.filteredRows()); err != nil {
 		w.t.Error(err)
 	}
-	checkEarlyTimes(w, d, tables)
+	checkMisread(w, d, tables)
 }
 
 // checkSwappedFilesAreFound is the negative control: two files that have swapped names have all rows, and wrong bounds.

@@ -77,6 +77,7 @@ func (t *Table) tryCommit(ctx context.Context) (err error) {
 	own := e.added
 	e.added = slices.Concat(own, t.staged)
 	t.warnOfEarlyTimes(e.added)
+	t.warnOfWideDecimals()
 	switch err := t.publish(ctx, e); {
 	case errors.Is(err, errOvertaken):
 		return nil

@@ -1,10 +1,14 @@
 package table
 
-// DuckDB 1.5 rounds a timestamp before 1970 up to its day or month, where the specification rounds down. With such a bound in a filter, it
-// skips the partition that has the rows. A file's partition must be the specification's, so the table can only warn.
+// For some bounds in a filter, DuckDB computes another partition than the specification does, and skips the one that has the rows:
+//   - 1.5 rounds a timestamp before 1970 up to its day or month, and not down.
+//   - 2.0 truncates only the lower 64 bits of a decimal.
+//
+// A file's partition must be the specification's, so the table can only warn.
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
@@ -25,6 +29,18 @@ func (t *Table) warnOfEarlyTimes(added []written) {
 					"it again", p.Transform, source.Name))
 				break
 			}
+		}
+	}
+}
+
+func (t *Table) warnOfWideDecimals() {
+	const digitsIn64Bits = 18
+	for _, p := range t.partitioner.Spec.Fields {
+		_, source, _ := iceberg.Schema{Fields: t.fields}.Path(p.SourceID)
+		if strings.HasPrefix(p.Transform, "truncate") && source.Type.Kind == iceberg.Decimal && source.Type.Precision > digitsIn64Bits {
+			t.Ledger.Warn("wide "+p.Name, fmt.Sprintf("is partitioned by truncate(%.100s), where DuckDB 2.0 can miss rows if a query filters by a "+
+				"number of more than %d digits: there, first run SET disabled_optimizers = 'filter_pushdown'; or choose partitions by bucket, "+
+				"and build it again", source.Name, digitsIn64Bits))
 		}
 	}
 }
