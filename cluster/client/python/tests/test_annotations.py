@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Literal
 import pydantic
 import pytest
 
-from millstream import App, Context, UsageError
+from millstream import App, Context, EncodingError, UsageError
+from millstream._codec import decoder
 from millstream.testing import Driver
 
 if TYPE_CHECKING:
@@ -17,6 +18,9 @@ if TYPE_CHECKING:
 type Last[T] = deque[T]
 type Tree = list[Tree] | int
 type Money = Decimal
+type Blob = bytes
+type Row[*Ts] = tuple[*Ts]
+type Counts[K, V = int] = dict[K, V]
 
 
 class Price(pydantic.BaseModel):
@@ -83,6 +87,19 @@ def test_aliases_of_a_model_and_of_a_batch() -> None:
 def test_alias_that_refers_to_itself_outside_a_model() -> None:
     with pytest.raises(UsageError, match="the state has a type alias that refers to itself"):
         App("test").actor(lambda ctx, message: None, name="tree", state=Tree, initial=list)
+
+
+def test_alias_of_bytes_stays_json() -> None:
+    actor = App("test").actor(lambda ctx, message: None, name="blob", state=Blob, initial=bytes)
+    assert actor.definition.state_format == "json"
+    assert decoder(Blob, "it")(b'"aGk="') == b"hi"
+
+
+def test_arguments_of_aliases() -> None:
+    assert decoder(Row[int, str], "it")(b'[1,"a"]') == (1, "a")
+    assert decoder(Counts[str], "it")(b'{"a":1}') == {"a": 1}
+    with pytest.raises(EncodingError):
+        decoder(Counts[str], "it")(b'{"a":"x"}')
 
 
 def test_handler_with_a_name_that_only_a_type_checker_knows() -> None:

@@ -54,13 +54,19 @@ def without_alias(annotation: Any) -> Any:
     alias = typing.get_origin(annotation) or annotation
     if not isinstance(alias, typing.TypeAliasType):
         return annotation
-    arguments = dict(zip(alias.__type_params__, typing.get_args(annotation), strict=False))
+    variables = [each for each in alias.__type_params__ if isinstance(each, typing.TypeVar)]
+    if len(variables) < len(alias.__type_params__):
+        return annotation  # msgspec fills in the arguments of a variadic one
+    arguments = {each: each.__default__ for each in variables if each.has_default()}
+    arguments.update(zip(variables, typing.get_args(annotation), strict=False))
     value = alias.__value__
     if isinstance(value, typing.TypeVar):
         value = arguments.get(value, Any)
     elif arguments and (parameters := getattr(value, "__parameters__", ())):
         value = value[tuple(arguments.get(each, each) for each in parameters)]
-    return without_alias(value)
+    value = without_alias(value)
+    # Only `bytes` itself means unparsed. Behind an alias it is base64 in JSON, and 0.3.0 has stored it so.
+    return annotation if value in (bytes, bytes | None) else value
 
 
 def types_in(annotation: Any, seen: set[type], within: tuple[typing.TypeAliasType, ...] = ()) -> Iterator[type]:
