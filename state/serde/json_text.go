@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
+	"errors"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,17 +17,45 @@ import (
 
 // marshalJSON is json.Marshal, except that a byte that is not UTF-8 becomes the escape \ufffd, as it did before Go 1.27, and not that
 // character itself. The bytes of a key choose its partition and find its state, so they must not depend on the compiler.
-// In a value that has both such a byte and that character, both are escaped: they look the same here.
 func marshalJSON(v any) ([]byte, error) {
-	replacement := []byte(string(utf8.RuneError))
+	const replacement, escape = string(utf8.RuneError), `\ufffd`
 	b, err := json.Marshal(v)
-	if err != nil || !bytes.Contains(b, replacement) {
+	if err != nil || !bytes.Contains(b, []byte(replacement)) {
 		return b, err
 	}
 	if _, err := jsonv2.Marshal(v, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false)); err == nil {
 		return b, nil
 	}
-	return bytes.ReplaceAll(b, replacement, []byte(`\ufffd`)), nil
+	parts, wasInvalid := bytes.Split(b, []byte(replacement)), replacementsIn(v)
+	isKnown := len(wasInvalid) == len(parts)-1 // not if one is in the key of a map, or in a type's own text; then all are escaped
+	escaped := slices.Clone(parts[0])
+	for i, part := range parts[1:] {
+		if isKnown && !wasInvalid[i] {
+			escaped = append(escaped, replacement...)
+		} else {
+			escaped = append(escaped, escape...)
+		}
+		escaped = append(escaped, part...)
+	}
+	return escaped, nil
+}
+
+// replacementsIn tells for each U+FFFD that the string values within v have in JSON, in order, whether it stands for an invalid byte.
+func replacementsIn(v any) (wasInvalid []bool) {
+	observe := func(out *jsontext.Encoder, pointer any) error {
+		kind, length := out.StackIndex(out.StackDepth())
+		isName := kind == '{' && length%2 == 0 // those are visited before they are sorted
+		if s := reflect.ValueOf(pointer).Elem(); s.Kind() == reflect.String && !isName {
+			for at, r := range s.String() {
+				if r == utf8.RuneError {
+					wasInvalid = append(wasInvalid, !strings.HasPrefix(s.String()[at:], string(r)))
+				}
+			}
+		}
+		return errors.ErrUnsupported // the default applies
+	}
+	_, _ = jsonv2.Marshal(v, json.DefaultOptionsV1(), jsonv2.WithMarshalers(jsonv2.MarshalToFunc(observe))) // it has been encoded before
+	return wasInvalid
 }
 
 // checkTags refuses a name in a tag that Go ignored before 1.27. What was stored under the field's own name would be read as zero.
@@ -34,12 +63,15 @@ func checkTags(t reflect.Type) error {
 	isUnusual := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", r)
 	}
-	hasOwnForm := func(t reflect.Type) bool { return reflect.PointerTo(t).Implements(writesJSON) }
-	for _, f := range fieldsWithin(t, hasOwnForm, map[reflect.Type]bool{}) {
+	// MarshalJSON is no reason to skip a type: it often encodes the same fields by their tags.
+	isText := func(t reflect.Type) bool {
+		return t.Implements(writesText) && !reflect.PointerTo(t).Implements(writesJSON)
+	}
+	for _, f := range fieldsWithin(t, isText, map[reflect.Type]bool{}) {
 		if name := taggedName(f); f.IsExported() && strings.ContainsFunc(name, isUnusual) {
 			return fault.New(fault.InvalidRequest, "%w: the field %s within %s has the JSON name %q, which depends on the version of Go",
 				ErrUnusable, f.Name, t, name).
-				WithHint("name it %q, as builds before Go 1.27 stored it; or give the type MarshalJSON and UnmarshalJSON", f.Name)
+				WithHint("name it %q, as builds before Go 1.27 stored it; or use a serde of your own", f.Name)
 		}
 	}
 	return nil

@@ -20,11 +20,15 @@ func TestJSONOfInvalidText(t *testing.T) {
 		Own   shouted
 		Tags  map[string][]string
 	}
+	const replacement = "\ufffd"
 	for want, k := range map[string]key{
 		`{"Name":"Jos\ufffd \u003cé","Town":"K\ufffdln","Other":"\ufffd\ufffd","Own":"HEY","Tags":{"b":null,"\ufffd":["a\ufffd"]}}`: {
 			"Jos\xe9 <é", new(town("K\xf6ln")), "\xff\xfe", "\xff", map[string][]string{"\xe4": {"a\xc3"}, "b": nil},
 		},
-		"{\"Name\":\"\ufffd\"" + `,"Town":null,"Other":null,"Own":"HEY","Tags":null}`: {Name: "\ufffd"},
+		`{"Name":"` + replacement + `","Town":null,"Other":null,"Own":"HEY","Tags":null}`: {Name: replacement},
+		`{"Name":"\ufffd` + replacement + `","Town":null,"Other":null,"Own":"HEY","Tags":{"a":["\ufffd"],"b":["` + replacement + `"]}}`: {
+			Name: "\xe9" + replacement, Tags: map[string][]string{"b": {replacement}, "a": {"\xff"}},
+		},
 	} {
 		if got, err := JSON[key]().Append(nil, Info{}, k); err != nil || string(got) != want {
 			t.Errorf("got  %s, %v\nwant %s", got, err, want)
