@@ -411,7 +411,7 @@ func icebergSuites() []step {
 	needs := []string{"weed", "postgres", "python-venv", "python/lakereaders"}
 	return []step{
 		suite("iceberg/readers", 240, folders, append([]string{"mongod"}, needs...), goTest{packages: packages, skip: names("Spark")}),
-		suite("iceberg/spark", 360, folders, append(needs, "javac", "mvn", "python/spark"),
+		suite("iceberg/spark", 360, folders, append(needs, "java-17", "mvn", "python/spark"),
 			goTest{packages: "./tests/lakereaders ./tests/iceberg", run: names("Spark")}),
 	}
 }

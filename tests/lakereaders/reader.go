@@ -170,10 +170,18 @@ func command(t testing.TB, tool, script string) *exec.Cmd {
 	}
 	cmd := exec.Command(python, filepath.Join(dir, "python", script))
 	cmd.Dir, cmd.Env = dir, []string{
-		"PATH=" + os.Getenv("PATH"), "JAVA_HOME=" + os.Getenv("JAVA_HOME"), "HOME=" + dir, "TMPDIR=" + dir, "LANG=C.UTF-8", "TZ=UTC",
+		"PATH=" + os.Getenv("PATH"), "JAVA_HOME=" + javaOfSpark(), "HOME=" + dir, "TMPDIR=" + dir, "LANG=C.UTF-8", "TZ=UTC",
 		"AWS_EC2_METADATA_DISABLED=true", "AWS_REGION=us-east-1", "SPARK_LOCAL_IP=127.0.0.1", "PYSPARK_PYTHON=" + python,
 	}
 	return cmd
+}
+
+// javaOfSpark prefers Debian's Java 17. Iceberg has no runtime for a Spark after 4.1, and that does not run on Java 25.
+func javaOfSpark() string {
+	if homes, _ := filepath.Glob("/usr/lib/jvm/java-17-*"); len(homes) > 0 {
+		return homes[0]
+	}
+	return os.Getenv("JAVA_HOME")
 }
 
 func onLoopback(address string) bool {
