@@ -15,13 +15,18 @@ function must(cond, ...what) {
   if (!cond) throw new Error(what.map((w) => typeof w === 'string' ? w : JSON.stringify(w, (_, v) => typeof v === 'bigint' ? String(v) : v)).join(' '))
 }
 
+// wordsOf returns what an error says, and those within it.
+function wordsOf(e) {
+  const within = [...(e.errors ?? []), ...(e.cause ? [e.cause] : [])]
+  return [e.apiId, e.type, e.message, e.code, JSON.stringify(e.groups ?? ''), ...within.flatMap(wordsOf)]
+}
+
 // refused waits for a refusal whose text or type has the word in it.
 async function refused(promise, word) {
   try {
     await promise
   } catch (e) {
-    const parts = [e.type, e.message, e.code, JSON.stringify(e.groups ?? ''), ...(e.errors ?? []).map((x) => `${x.apiId} ${x.type} ${x.message}`),
-      e.cause && String(e.cause.message), ...(e.cause?.errors ?? []).map((x) => `${x.apiId} ${x.message}`)]
+    const parts = wordsOf(e)
     must(parts.join(' ').includes(word), 'refused with', parts.join(' '))
     return
   }
