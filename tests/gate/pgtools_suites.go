@@ -6,7 +6,7 @@ func postgresToolSuites() []step {
 	part := func(name string, seconds int, needs []string, words ...string) step {
 		return suite("pgtools/"+name, seconds, folders, append(needs, "postgres"), goTest{packages: "./tests/pgtools", run: names(words...)})
 	}
-	dbt := []string{"python-venv", "python/dbt"}
+	dbt := []string{"debian-python", "python/dbt"}
 	guide := part("dbt-guide", 90, dbt, "GuideToDbt")
 	guide.folders = append(guide.folders, "docs/start/dbt.md", "cmd/examples/dbt/...", "cluster/connectors/postgres")
 	return []step{
