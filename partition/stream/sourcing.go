@@ -427,8 +427,7 @@ func (c *Core) onTailed(f *feed, r *copyRound, a Tailed, holes []Hole) {
 		f.Earlier = Reached{f.Seen.Term, c.done(f)}
 	}
 	if f.Replace && c.sourcing.built { // so the sources that it replaces are retired
-		c.compareWithReplaced(f, a)
-		c.succeed(f)
+		warned = c.takeOver(f, a) || warned
 	}
 	if warned || a.Seen.Term != f.Seen.Term { // nothing is copied past a warning, or from a term, that the next incarnation would not know
 		f.savedAt = c.positions.demandSave(f.position)

@@ -250,7 +250,7 @@ func TestSourceWithNewConsumer(t *testing.T) {
 		same(t, "a removal is reported", strings.Contains(s.problems(), "has removed"), false)
 		s.configure(settingsOf(&sourceOfA))
 		s.pass(3 * time.Second)
-		s.reports(t, "from sequence 4 to 4 may be copied twice")
+		same(t, "a repeat is reported", strings.Contains(s.problems(), "from sequence 4 to 4 may be copied twice"), start < 4)
 	}
 }
 

@@ -1,11 +1,12 @@
 package stream
 
-// A source that gets another filter, transform or queue is a new feed. As in nats-server, it begins at its start, or where its queue does.
+// A source that gets another filter, transform or queue is a new feed. It begins at its start, or where its queue does.
 // Until its first response it answers for the positions that it replaces: it asks whether the origin still has what they have read, and
-// what they had yet to read. If a queue decides where either reads, it also reports a gap or an overlap with them.
+// what they had yet to read. If a queue decides where either reads, it also reports a gap after them. For an overlap, see repeats.go.
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -142,19 +143,28 @@ func (c *Core) askAsSuccessor(f *feed, t *Tail) {
 	}
 }
 
-// compareWithReplaced reports if a queue makes an added source begin elsewhere than the replaced ones have ended.
-func (c *Core) compareWithReplaced(f *feed, a Tailed) {
-	const changed = "the source of stream %s has another consumer than before, or none, or other transforms: "
-	a.Unread()
-	switch l := c.legacyOf(f); {
-	case l.copied > 0 && a.Began > l.owed && a.Next < l.copied: // the replaced ones have ended in different places
-		c.notify(f.position, changed+"any messages from sequence %d to %d are not copied, and those from %d to %d may be copied twice",
-			f.source.Name, sequence(l.owed), a.Began, sequence(a.Next), l.copied)
-	case l.copied > 0 && a.Began > l.owed:
-		c.notify(f.position, changed+"any messages from sequence %d to %d are not copied", f.source.Name, sequence(l.owed), a.Began)
-	case a.Next < l.copied:
-		c.notify(f.position, changed+"messages from sequence %d to %d may be copied twice", f.source.Name, sequence(a.Next), l.copied)
+// takeOver handles the first response to an added source, and reports whether that has given it a notice.
+func (c *Core) takeOver(f *feed, a Tailed) (warned bool) {
+	notice := c.compareWithReplaced(f, a)
+	if c.succeed(f); notice != "" {
+		c.addNotice(f.position, notice)
 	}
+	return notice != ""
+}
+
+// compareWithReplaced describes what an added source repeats, and what a queue makes it skip; "" for nothing.
+func (c *Core) compareWithReplaced(f *feed, a Tailed) string {
+	a.Unread()
+	l, repeats := c.legacyOf(f), c.describeRepeats(f, a.Next)
+	if l.copied == 0 || a.Began <= l.owed {
+		return repeats
+	}
+	gap := fmt.Sprintf("the source of stream %s has another consumer than before, or none, or other transforms: any messages from sequence "+
+		"%d to %d are not copied", f.source.Name, sequence(l.owed), a.Began)
+	if repeats != "" { // the replaced ones have ended in different places
+		return gap + ", and " + repeats
+	}
+	return gap
 }
 
 // succeed ends a feed's takeover. A predecessor has had a successor only in a source with some of its subjects, and only when the last of

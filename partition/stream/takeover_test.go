@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -127,7 +128,7 @@ func TestAddedSourceReplacesNothing(t *testing.T) {
 	s.pass(3 * tailWait)
 	same(t, "records, as the changed source starts anew", len(s.log), 7)
 	s.whileDown(func(origin *world) { origin.ask(Purge{}) }, filteredA, mappedA)
-	s.reports(t, "")
+	same(t, "a removal is reported", strings.Contains(s.problems(), "has removed"), false)
 }
 
 // Goal: a change does not end the report of a loss. Method: a change after a reported purge.
@@ -213,7 +214,8 @@ func TestQueueBetweenReplacedSources(t *testing.T) {
 	s.whileDown(func(origin *world) {
 		got[Put](t, origin, PutQueue{Name: "q", Config: queue.Config{Start: queue.StartOffset, StartOffset: 4}})
 	}, config.StreamSource{Name: "a", Queue: "q"})
-	s.reports(t, "4 to 4 are not copied, and those from 5 to 5 may be copied twice")
+	s.reports(t, "4 to 4 are not copied")
+	s.reports(t, "5 to 5 may be copied twice")
 }
 
 // Goal: a wider source answers for each of its subjects, whichever source has read it last. Method: "s.k" is dropped from the sources,
@@ -221,12 +223,13 @@ func TestQueueBetweenReplacedSources(t *testing.T) {
 func TestWidenedSourceAnswersForEachSubject(t *testing.T) {
 	other := config.StreamSource{Name: "a", Filter: "s.other"}
 	for _, first := range [][]config.StreamSource{{filteredA, other}, sourceOfA.Sources} {
-		for request, report := range map[any]string{Purge{}: "has removed up to 2 messages", Describe{}: ""} {
+		for request, report := range map[any]string{Purge{}: "has removed up to 2 messages", Describe{}: "1 to 3 may be copied twice"} {
 			s := caughtUp(config.Stream{Sources: first})
 			s.whileDown(func(*world) {}, other)
 			s.whileDown(removing(Describe{}), other)
 			s.whileDown(func(origin *world) { origin.ask(request) }, config.StreamSource{Name: "a", Filter: "s.>"})
 			s.reports(t, report)
+			same(t, "a removal is reported", strings.Contains(s.problems(), "has removed"), request == Purge{})
 		}
 	}
 }
