@@ -22,6 +22,8 @@ type lackSearch struct {
 	next  record.Offset // where the pass goes on; 0 if none has begun
 	began int64         // how many messages the copy had removed when this pass began
 	clean int64         // the same for the last pass that found nothing
+
+	isLong bool // this pass, or else the last, has needed more than one reading
 }
 
 func (f *follower) warnOfLacks(ctx context.Context) error {
@@ -31,9 +33,9 @@ func (f *follower) warnOfLacks(ctx context.Context) error {
 		return err
 	}
 	isShort := count+int64(c.original.end()-c.end) < int64(c.original.State.Msgs)
-	isListed := c.original.listsGaps()
+	isListed, removed := c.original.listsGaps(), int64(c.end)-count
 	if isListed && !isShort && !c.bucketLags() {
-		s.found = nil
+		s.found, s.next, s.isLong = nil, 0, false
 		return nil
 	}
 	if began := f.task.Now(); !began.Before(s.dueAt) {
@@ -43,7 +45,7 @@ func (f *follower) warnOfLacks(ctx context.Context) error {
 		if !isListed && err == nil {
 			until := began.Add(readingTime)
 			more := func(bytes int) bool { return f.throttle(ctx, bytes) == nil && f.task.Now().Before(until) }
-			err = s.read(ctx, c, int64(c.end)-count, more)
+			err = s.read(ctx, c, removed, more)
 		}
 		s.dueAt = began.Add(alignShare * f.task.Now().Sub(began))
 	}
@@ -54,6 +56,10 @@ func (f *follower) warnOfLacks(ctx context.Context) error {
 	case isShort && !isListed && !mayExpire: // the reading may take long to get there
 		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s: the copy lacks messages, which `millstream mirror verify %s %[1]s` "+
 			"names; delete them at the source too, or run `millstream topic delete %[1]s` to copy the stream anew", f.name, f.task.Connector))
+	case s.next > 0 || s.isLong && removed != s.clean:
+		f.now.warnings = append(f.now.warnings, fmt.Sprintf("stream %s has too many gaps for the source to list, so it is still being "+
+			"compared: whether the copy lacks messages is not known yet from sequence %d on; `millstream mirror verify %s %[1]s` and the "+
+			"promotion compare them all", f.name, s.next+1, f.task.Connector))
 	}
 	return err
 }
@@ -70,7 +76,7 @@ func (s *lackSearch) compare(ctx context.Context, c *streamCopy) (isListed bool,
 	first := noLack
 	err := c.keep(ctx, stream.Align{Span: stream.Span{To: c.end}, Kept: kept, DryRun: true}, c.firstLack(ctx, &first))
 	if err == nil {
-		s.found = c.lackAt(first)
+		s.found, s.next, s.isLong = c.lackAt(first), 0, false
 	}
 	return true, err
 }
@@ -82,7 +88,7 @@ func (s *lackSearch) read(ctx context.Context, c *streamCopy, removed int64, mor
 		if removed == s.clean && s.found == nil {
 			return nil
 		}
-		s.began = removed
+		s.began, s.isLong = removed, false
 	}
 	first := noLack
 	next, err := c.keepRead(ctx, s.next, reading{lacking: c.firstLack(ctx, &first), more: more, dryRun: true})
@@ -91,7 +97,7 @@ func (s *lackSearch) read(ctx context.Context, c *streamCopy, removed int64, mor
 		s.found, s.next = c.lackAt(first), first
 	case err != nil && next == s.next:
 	case next < c.end:
-		s.found, s.next = nil, next
+		s.found, s.next, s.isLong = nil, next, true
 	default:
 		s.found, s.next, s.clean = nil, 0, s.began
 	}
