@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/backoff"
@@ -39,11 +40,34 @@ func (w *Worker) servicesFor(s *setup) any {
 	}
 	return &iceberg.Services{
 		Catalog:   func() (iceberg.Catalog, error) { return w.ports.Lake.Catalog(s.name, s.owner) },
+		Inputs:    func(tasks int) map[string]int { return w.tasksByTopic(s, tasks) },
 		Encrypted: w.ports.Lake.Encrypted(), LargeResponses: w.catalogTurns,
 		CapturedRow: func(ctx context.Context, topic string, after time.Time) (*data.Schema, error) {
 			return w.capturedRow(ctx, s, topic, after)
 		},
 	}
+}
+
+// tasksByTopic is iceberg.Services.Inputs. It follows the runner's assignment.
+func (w *Worker) tasksByTopic(s *setup, tasks int) map[string]int {
+	metadata, all := w.ports.Port.Table(), map[string]int{}
+	for i, name := range s.topics {
+		if _, exists := metadata.Topic(name); exists {
+			all[name] = runner.TaskOf(s.plugin.Name, name, i, 0, tasks)
+		}
+	}
+	if s.pattern == nil {
+		return all
+	}
+	for _, t := range metadata.TopicsByName() {
+		if t.Internal || t.Name == s.deadLetters() || !s.pattern.MatchString(t.Name) {
+			continue
+		}
+		if err := w.ports.Allows(s.owner, access.Read, topicNamed(t.Name)); err == nil || errors.Is(err, fault.LoginUnavailable) {
+			all[t.Name] = runner.TaskOf(s.plugin.Name, t.Name, runner.ByPattern, 0, tasks)
+		}
+	}
+	return all
 }
 
 // indexName has the connector's ID, so that a later connector of the same name does not get the index.

@@ -76,6 +76,8 @@ type Services struct {
 	// Catalog returns the built-in catalog, which reaches only the namespace and the files of this connector. Its error says why the
 	// node has none, and what to do. It does not block.
 	Catalog func() (Catalog, error)
+	// Inputs returns the existing topics that the connector reads now, each with the number of its task among so many. It does not block.
+	Inputs func(tasks int) map[string]int
 	// Encrypted means that the node encrypts its objects. The files of tables are never encrypted.
 	Encrypted bool
 	// LargeResponses is a semaphore of the node. A task has an element in it while it reads a large response of an external catalog.
