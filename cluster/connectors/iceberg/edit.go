@@ -183,6 +183,7 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 			"leave truncations out")
 	}
 	t.Truncate()
+	t.Ledger.Emptied = append(t.Ledger.Emptied, t.sink.formerTopics(t.Name, t.topics, &t.Ledger)...)
 	clear(t.untyped)
 	clear(t.searched)
 	if e.topic.hint = (hint{}); e.topic.Partitions > 1 && e.sequence.At == (connect.Mark{}) {

@@ -75,9 +75,13 @@ func (s *sink) namespacesLike(ctx context.Context, format string) (all []string,
 
 // matching removes the names that a format cannot give.
 func matching(names []string, format string) []string {
-	text := strings.ReplaceAll(regexp.QuoteMeta(format), regexp.QuoteMeta(topicPlaceholder), ".+")
-	pattern := regexp.MustCompile("^" + text + "$") // the router has checked that it is short, and UTF-8
+	pattern := patternOf(format)
 	return slices.DeleteFunc(names, func(name string) bool { return !pattern.MatchString(name) })
+}
+
+func patternOf(format string) *regexp.Regexp {
+	text := strings.ReplaceAll(regexp.QuoteMeta(format), regexp.QuoteMeta(topicPlaceholder), ".+")
+	return regexp.MustCompile("^" + text + "$") // the router has checked that it is short, and UTF-8
 }
 
 // openIfNotable reads only the metadata of most tables.
@@ -86,7 +90,7 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
 		return nil
 	}
 	ledger, err := table.OwnLedger(ctx, &s.env, name)
-	if err == nil && s.isNotable(ledger) {
+	if err == nil && (s.isNotable(ledger) || s.hasFormerTopics(name, ledger)) {
 		_, err = s.target(ctx, name)
 	}
 	if errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign) {
@@ -111,13 +115,24 @@ func (s *sink) isNotable(ledger table.Ledger) bool {
 	return false
 }
 
-// idleWarnings says that openIdle has failed.
+// hasFormerTopics reports whether a table that is still written has keyed rows of a topic that no longer leads to it.
+func (s *sink) hasFormerTopics(name iceberg.Name, ledger table.Ledger) bool {
+	var topics []string
+	for key := range ledger.Offsets {
+		topic, _, _ := strings.Cut(key, "/")
+		topics = append(topics, topic)
+	}
+	return ledger.Upsert && s.formerTopics(name, topics, &ledger) != nil && s.reach.whyLeft(name, topics, ledger.Routing) == ""
+}
+
+// idleWarnings says that openIdle or searchLeft has failed.
 func (s *sink) idleWarnings() []string {
 	id, isShown := s.warningID("idle tables")
-	if s.idleFailure == nil || !isShown {
+	failure := cmp.Or(s.idleFailure, s.left.failure())
+	if failure == nil || !isShown {
 		return nil
 	}
 	return []string{fmt.Sprintf("the warnings of tables that no record has reached since the task started may be missing, such as of rows "+
-		"from a former topic: %v. To look again, run `millstream connect stop %s` and `millstream connect resume %[2]s`; to accept this, add "+
-		"%s to %s", s.idleFailure, s.task.Connector, id, keyDismissed)}
+		"from a former topic, or that a table is no longer written: %v. To look again, run `millstream connect stop %s` and "+
+		"`millstream connect resume %[2]s`; to accept this, add %s to %s", failure, s.task.Connector, id, keyDismissed)}
 }

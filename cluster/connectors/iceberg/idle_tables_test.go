@@ -25,7 +25,7 @@ func TestIdleRoutedTable(t *testing.T) {
 	a = a.restart(settings...)
 	a.expectWarning("rows of a former topic orders")
 	a = a.restart(append(settings, keyTables, "${topic}_2")...)
-	a.expectWarning("")
+	a.expectWarning("is no longer written")
 	w.cluster = "two"
 	a.restart(settings...).expectWarning("")
 }

@@ -38,12 +38,14 @@ type sink struct {
 	services *iceberg.Services
 	env      table.Env
 	router   *router
+	reach    *reach
 	interval time.Duration
 
 	arrived time.Time                           // not before any record of the present Write was first seen
 	seen    map[connect.Partition]record.Offset // the offsets after the records that have arrived
 
 	idleFailure error // of openIdle
+	left        leftSearch
 
 	keyReading string
 
@@ -108,7 +110,14 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 			s.topics[p.Topic] = &topic{TopicInfo: info, name: p.Topic}
 		}
 	}
-	return s.openKnown(ctx)
+	s.reach = newReach(c, s.router)
+	s.reach.follow(s.services.Inputs(s.task.Count))
+	s.beginSearch()
+	if err := s.openKnown(ctx); err != nil {
+		return err
+	}
+	s.searchLeft(ctx)
+	return nil
 }
 
 // openKnown opens the tables that have no record yet in this attempt, for their warnings and their maintenance.
@@ -123,9 +132,12 @@ func (s *sink) openKnown(ctx context.Context) error {
 		}
 		return nil
 	}
-	for _, text := range s.receipts {
+	for p, text := range s.receipts {
 		for _, r := range parseReceipts(text) {
 			if s.router.builtIn && r.Namespace != s.task.Connector { // of an earlier catalog
+				continue
+			}
+			if s.reach.whyLeft(r.name(), []string{p.Topic}, r.Routing) != "" { // to remove it is a remedy, and no loss
 				continue
 			}
 			if _, err := s.target(ctx, r.name()); err != nil {
@@ -307,12 +319,13 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 			}
 		}
 	}
+	s.searchLeft(ctx)
 	return held, nil
 }
 
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string {
-	all := s.idleWarnings()
+	all := append(s.idleWarnings(), s.leftWarnings()...)
 	for _, t := range s.targets {
 		all = append(all, t.warnings()...)
 	}
@@ -337,5 +350,9 @@ func (s *sink) Close() error {
 	if s.env.Catalog == nil {
 		return nil
 	}
-	return errors.Join(s.env.Index.Close(), s.env.Catalog.Close())
+	err := errors.Join(s.env.Index.Close(), s.env.Catalog.Close())
+	if s.env.External && s.left.builtIn != nil {
+		err = errors.Join(err, s.left.builtIn.Close())
+	}
+	return err
 }

@@ -217,7 +217,10 @@ func TestModeIsKept(t *testing.T) {
 // Goal: a field chooses tables as in Apache's sink, and a dropped one is noticed when a record needs it.
 func TestRouteField(t *testing.T) {
 	w := newWorld(t)
-	a := w.start(keyTables, "low,all", keyRouteField, "in.n", "iceberg.table.low.route-regex", "[0-4]", "iceberg.table.all.route-regex", `\d`)
+	routes := []string{
+		keyTables, "low,all", keyRouteField, "in.n", "iceberg.table.low.route-regex", "[0-4]", "iceberg.table.all.route-regex", `\d`,
+	}
+	a := w.start(routes...)
 	a.deliver(w.record(0, "", `{"in":{"n":1}}`), w.record(0, "", `{"in":{"n":7}}`))
 	low := iceberg.Name{Namespace: "test", Table: "low"}
 	if len(w.rows(low, "in")) != 1 || len(w.rows(iceberg.Name{Namespace: "test", Table: "all"}, "in")) != 2 {
@@ -226,8 +229,9 @@ func TestRouteField(t *testing.T) {
 	expectError(t, a.write(w.record(0, "", `{"in":{"n":10}}`)), connect.ErrUnfit, "leads to no table")
 
 	delete(w.tables, low)
+	w.start(routes...).expectWarning("was dropped")
 	a = w.start(keyDynamic, "true", keyRouteField, "to")
-	a.expectWarning("was dropped")
+	a.expectWarning(`"test.all" may no longer be written`)
 	a.deliver(w.record(0, "", `{"to":"Orders"}`))
 	w.expect("to", "Orders")
 	expectError(t, a.write(w.record(0, "", `{"to":"a/b"}`)), connect.ErrUnfit, "without a slash")

@@ -98,7 +98,7 @@ func (t *target) checkHistory() *table.Unusable {
 		for _, r := range parseReceipts(text) {
 			switch {
 			case r.name() != t.Name:
-			case m == nil || receiptOf(t.Name, m, r.Sequence) != r:
+			case m == nil || receiptOf(t.Name, m, r.Sequence, r.Routing) != r:
 				return errDropped
 			case t.Ledger.Sequence < r.Sequence:
 				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
@@ -120,7 +120,7 @@ func modeName(upsert bool) string {
 
 func (t *target) noteReceipt(p connect.Partition) {
 	if t.sink.receipts != nil {
-		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence))
+		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence, t.Ledger.Routing))
 	}
 }
 
@@ -163,6 +163,7 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 // hold notes a partition's first record since the last commit.
 func (t *target) hold(at *progress, first record.Offset) {
 	at.isHeld, at.first = true, first
+	t.Ledger.Emptied = slices.DeleteFunc(t.Ledger.Emptied, func(name string) bool { return name == at.topic.name })
 	if !slices.Contains(t.topics, at.topic.name) {
 		t.topics = append(t.topics, at.topic.name)
 	}
@@ -217,6 +218,7 @@ func (t *target) commitRows(ctx context.Context) error {
 			t.Ledger.Offsets[offsetKey(p)] = t.offsetOf(at)
 		}
 	}
+	t.Ledger.Routing = t.sink.reach.routing(t.Name)
 	t.Properties[iceberg.PropertyTopics] = strings.Join(t.topics, ",")
 	if key := t.Ledger.Key; t.Ledger.Upsert {
 		ids := make([]string, 0, len(key.Columns))
@@ -239,6 +241,7 @@ func (t *target) commitRows(ctx context.Context) error {
 		}
 	}
 	t.sink.commits++
+	t.sink.noteWritten(t.Name)
 	t.count()
 	t.rest()
 	return nil
@@ -278,7 +281,8 @@ func (t *target) rebuildAdvice() string {
 	connector, topics := t.sink.task.Connector, map[string]bool{}
 	for name := range t.sink.topics {
 		names, _ := t.sink.router.route(nil, name, data.Value{})
-		topics[name] = slices.Contains(t.topics, name) || isFixed(t.sink.task.Config) && slices.Contains(names, t.Name)
+		topics[name] = slices.Contains(t.topics, name) || isFixed(t.sink.task.Config) && slices.Contains(names, t.Name) ||
+			t.Ledger.Upsert && t.sink.reach.tables[t.Name][name]
 	}
 	for p, text := range t.sink.receipts {
 		topics[p.Topic] = topics[p.Topic] || slices.ContainsFunc(parseReceipts(text), func(r receipt) bool { return r.name() == t.Name })
@@ -325,6 +329,7 @@ func (t *target) warnings() (all []string) {
 			all = append(all, text)
 		}
 	}
+	all = append(all, t.formerTopicWarnings()...)
 	for _, text := range t.LostRefs() {
 		all = append(all, fmt.Sprintf("table %q %s", t.Name, text))
 	}

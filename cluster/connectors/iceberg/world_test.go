@@ -39,6 +39,9 @@ type world struct {
 	info     connect.TopicInfo
 	captured *data.Schema
 	reading  string
+	topic    string         // that records are of
+	inputs   map[string]int // the tasks of the topics; nil: task 0 has topic
+	task     int
 	receipts map[connect.Partition]string
 	offsets  map[record.Partition]record.Offset
 
@@ -57,7 +60,7 @@ var orders = iceberg.Name{Namespace: "test", Table: "orders"}
 
 func newWorld(t testing.TB) *world {
 	w := &world{
-		t: t, states: mem.NewStates(), tables: map[iceberg.Name]*iceberg.Table{}, cluster: "one", reading: "a",
+		t: t, states: mem.NewStates(), tables: map[iceberg.Name]*iceberg.Table{}, cluster: "one", reading: "a", topic: "orders",
 		now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), info: connect.TopicInfo{ID: "id", Partitions: partitions},
 		receipts: map[connect.Partition]string{}, offsets: map[record.Partition]record.Offset{},
 	}
@@ -156,14 +159,17 @@ func (w *world) open(node string, settings ...string) (*attempt, error) {
 	for pair := range slices.Chunk(settings, 2) {
 		c[pair[0]] = pair[1]
 	}
-	transforms := c["transforms"] // a setting of the runner
-	delete(c, "transforms")
+	ofRunner := maps.Clone(c)
+	maps.DeleteFunc(c, func(key, _ string) bool { return strings.HasPrefix(key, "transforms") })
+	maps.DeleteFunc(ofRunner, func(key, _ string) bool { return !strings.HasPrefix(key, "transforms") })
 	task := connecttest.Task(w.t, Sink(), c)
-	task.Config["transforms"] = transforms
+	maps.Copy(task.Config, ofRunner)
+	task.Number = w.task
 	task.ClusterID, task.Now = w.cluster, func() time.Time { return w.now }
 	task.Topic = func(string) (connect.TopicInfo, bool) { return w.info, true }
 	task.Services = &iceberg.Services{
 		Catalog:     func() (iceberg.Catalog, error) { return w, nil },
+		Inputs:      w.present,
 		CapturedRow: func(context.Context, string, time.Time) (*data.Schema, error) { return w.captured, nil },
 		OpenIndex: func(wipe bool) (state.StateDB, error) {
 			if wipe {
@@ -176,11 +182,18 @@ func (w *world) open(node string, settings ...string) (*attempt, error) {
 	w.t.Cleanup(func() { _ = a.Close() })
 	readings := map[connect.Partition]string{}
 	for p := range record.Partition(partitions) {
-		readings[connect.Partition{Topic: "orders", Number: p}] = w.reading
+		readings[connect.Partition{Topic: w.topic, Number: p}] = w.reading
 	}
 	a.Readings(readings)
 	a.Receipts(w.receipts)
 	return a, a.Open(w.t.Context(), slices.Collect(maps.Keys(readings)))
+}
+
+func (w *world) present(int) map[string]int {
+	if w.inputs == nil {
+		return map[string]int{w.topic: 0}
+	}
+	return maps.Clone(w.inputs)
 }
 
 func (w *world) start(settings ...string) *attempt {
@@ -192,7 +205,7 @@ func (w *world) start(settings ...string) *attempt {
 
 // record takes the key and the value as JSON; "" is null.
 func (w *world) record(p record.Partition, key, value string) connect.Record {
-	r := connect.Record{Topic: "orders", Time: w.now, Place: connect.Place{Partition: connect.Partition{Topic: "orders", Number: p}}}
+	r := connect.Record{Topic: w.topic, Time: w.now, Place: connect.Place{Partition: connect.Partition{Topic: w.topic, Number: p}}}
 	r.Place.Offset = w.offsets[p]
 	w.offsets[p]++
 	if key != "" {

@@ -175,6 +175,9 @@ func rejectionOf(err error) rejection {
 	return r
 }
 
+// IsForbidden reports whether the catalog has denied a request to the connector's user.
+func IsForbidden(err error) bool { return rejectionOf(err).status == http.StatusForbidden }
+
 func (r rejection) Error() string {
 	text := fmt.Sprintf("the catalog responds with status %d", r.status)
 	if r.kind+r.message != "" {

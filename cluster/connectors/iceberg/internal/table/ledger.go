@@ -29,6 +29,10 @@ type Ledger struct {
 	KeyReading string `json:"key-reading,omitempty"`
 	// KeyShape is set once a record's key has shown that a tombstone with a simple key cannot name a row.
 	KeyShape string `json:"key-shape,omitempty"`
+	// Routing identifies the settings that have led the last records to the table.
+	Routing string `json:"routing,omitempty"`
+	// Emptied has the topics that no longer led to the table when it was truncated, and so have no rows in it.
+	Emptied []string `json:"emptied,omitempty"`
 
 	Offsets  map[string]Offset `json:"offsets,omitempty"`  // by TOPIC/PARTITION
 	Warnings map[string]string `json:"warnings,omitempty"` // by subject; a truncation ends them
@@ -78,6 +82,12 @@ func ledgerOf(m *iceberg.Metadata) (Ledger, error) {
 		return l, fmt.Errorf("a later release has written it: upgrade this node")
 	}
 	return l, nil
+}
+
+// StoredLedger returns as much of a table's Ledger as this release can read. It is for reports, not for writing.
+func StoredLedger(m *iceberg.Metadata) Ledger {
+	l, _ := ledgerOf(m)
+	return l
 }
 
 // String returns the value of the property.

@@ -31,7 +31,7 @@ type Env struct {
 // Table is the writer of a table, which need not exist yet.
 type Table struct {
 	Name iceberg.Name
-	// Ledger and Properties are stored by the next Commit. The caller changes the Ledger's Upsert, Raw, Offsets and Warnings.
+	// Ledger and Properties are stored by the next Commit. The caller changes the Ledger's mode, offsets, warnings and routing.
 	Ledger     Ledger
 	Properties map[string]string
 

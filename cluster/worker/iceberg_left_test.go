@@ -1,0 +1,78 @@
+//go:build node || integration
+
+package worker_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// allWarnings returns those of a sink with any number of tasks, which have had time to catch up.
+func (w lakeWorld) allWarnings(connector string) []string {
+	w.t.Helper()
+	<-time.After(20 * time.Second) // the clock is fake
+	s := w.status(connector)
+	for _, task := range s.Tasks {
+		w.equal(task.State, "RUNNING")
+		s.Warnings = append(s.Warnings, task.Warnings...)
+	}
+	w.equal(s.Degraded.Any(), fmt.Sprint(len(s.Warnings) > 0))
+	return s.Warnings
+}
+
+// warnsOnce returns the only warning of all tasks together.
+func (w lakeWorld) warnsOnce(connector, text string) string {
+	w.t.Helper()
+	all := w.allWarnings(connector)
+	if len(all) != 1 || !strings.Contains(all[0], text) {
+		w.t.Fatalf("warnings: %q", all)
+	}
+	return all[0]
+}
+
+// Goal: a table whose topic has left the settings is one warning of a sink with several tasks, until a remedy. Method: the first task is
+// left without a partition, since its other topic does not exist.
+func TestTableOfRemovedTopic(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		const left = "is no longer written"
+		w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics=absent,b,c,d tasks.max=3", 1))
+		for _, topic := range []string{"b", "c", "d"} {
+			w.produce(topic, `{"n":1}`)
+			w.hasRows("lake", topic, 1)
+		}
+		w.equal(w.allWarnings("lake"), "[]")
+		w.ok(w.patch("lake", "topics", "absent,b,c"))
+		w.has(w.warnsOnce("lake", left), `"lake.d"`, "`millstream iceberg rm lake.d --yes`")
+		w.start()
+		w.warnsOnce("lake", left)
+		w.ok(w.patch("lake", "topics", "absent,b,c,d"))
+		w.equal(w.allWarnings("lake"), "[]")
+		w.ok(w.patch("lake", "topics", "b,c"))
+		_, id, _ := strings.Cut(w.warnsOnce("lake", left), "add ")
+		w.ok(w.patch("lake", "warnings.dismissed", id[:8]))
+		w.equal(w.allWarnings("lake"), "[]")
+	})
+}
+
+// Goal: the deletion of a topic is noticed, whichever task has read it. Method: a pattern, whose topics go one by one.
+func TestTableOfDeletedTopic(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics.regex=in. tasks.max=3 mode=append", 1))
+		topics := []string{"in1", "in2", "in3", "in4"}
+		for _, topic := range topics {
+			w.produce(topic, `{"n":1}`)
+			w.hasRows("lake", topic, 1)
+		}
+		var accepted []string
+		for _, topic := range topics[:3] {
+			w.equal(w.allWarnings("lake"), "[]")
+			w.ok(w.m.Client().DeleteTopic(w.ctx, topic))
+			before, id, _ := strings.Cut(w.warnsOnce("lake", "is no longer written"), "add ")
+			w.has(before, `"lake.`+topic+`"`)
+			accepted = append(accepted, id[:8])
+			w.ok(w.patch("lake", "warnings.dismissed", strings.Join(accepted, ",")))
+		}
+	})
+}
