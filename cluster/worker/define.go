@@ -83,7 +83,7 @@ func (w *Worker) define(
 			return nil, err
 		}
 		d, err := a.draft(name, given, was)
-		if err = cmp.Or(err, invalid(w.filteredProblems(given))); err != nil {
+		if err = cmp.Or(err, invalid(w.tooNewProblems(given))); err != nil {
 			return nil, err
 		}
 		warnings, notes = w.warnings(d), d.notes

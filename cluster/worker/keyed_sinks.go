@@ -37,11 +37,3 @@ func (s *setup) warnsOfFiltered(topic string) bool {
 	isKeyed, isKnown := keyedSinks[s.plugin.Name]
 	return s.config[runner.FilteredKey] != "accept" && (!isKnown || isKeyed(s.config, topic))
 }
-
-// filteredProblems refuses filteredKey while a task may move to a node that does not know it.
-func (w *Worker) filteredProblems(c connect.Config) []connect.Problem {
-	if _, isSet := c[runner.FilteredKey]; !isSet || !w.upgrading() {
-		return nil
-	}
-	return connect.Problemf(runner.FilteredKey, "would stop the sink on a node of release 0.3.0: set it once the upgrade is finished")
-}

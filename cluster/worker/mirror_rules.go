@@ -20,7 +20,7 @@ func (d *defined) isMirror() bool { return d != nil && mirror.IsPlugin(d.Plugin)
 
 // ofRecords reports whether a common setting is about the way of records through the runner, which those of a mirror do not take.
 func ofRecords(key string) bool {
-	return key == keyTolerance || key == keyDeadLetters ||
+	return key == keyTolerance || key == keyDeadLetters || key == keyOptionalFields ||
 		hasAnyPrefix(key, keyKeyConverter, keyValueConverter, "transforms", "predicates", "topic.creation.")
 }
 

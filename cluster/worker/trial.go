@@ -135,7 +135,7 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 	if err := meta.KnowTables(w.ports.Port.Table()); err != nil && s.plugin.Name == iceberg.SinkName {
 		problems = connect.Problemf(keyClass, "%v", err)
 	}
-	problems = append(problems, w.filteredProblems(t.given)...)
+	problems = append(problems, w.tooNewProblems(t.given)...)
 	var advice []connect.Problem
 	if s.plugin.Check != nil {
 		task := w.task(s, 0, s.tasks)

@@ -18,12 +18,13 @@ func (s *featureSite) expectTablesToWait() {
 	}
 }
 
-// expectNewSettingToWait gives a sink of 0.3.0 a setting that only later releases know.
+// expectNewSettingToWait gives a sink of 0.3.0 the settings that only later releases know.
 func (s *featureSite) expectNewSettingToWait() {
-	create := exec.Command(harness.Binary(s.t), "connect", "create", "-", "--name", "filtered", "--http", s.node().HTTP())
-	create.Stdin = strings.NewReader("connector.class=http-sink\ntopics=sink_this\nurl=http://" + s.node().HTTP() +
-		"/none\nfiltered.changes=accept\n")
-	if out, err := create.CombinedOutput(); err == nil || !strings.Contains(string(out), "set it once the upgrade is finished") {
-		s.t.Errorf("filtered.changes during the hold: %v\n%s", err, out)
+	for _, setting := range []string{"filtered.changes=accept", "optional.fields=email"} {
+		create := exec.Command(harness.Binary(s.t), "connect", "create", "-", "--name", "filtered", "--http", s.node().HTTP())
+		create.Stdin = strings.NewReader("connector.class=http-sink\ntopics=sink_this\nurl=http://" + s.node().HTTP() + "/none\n" + setting)
+		if out, err := create.CombinedOutput(); err == nil || !strings.Contains(string(out), "set it once the upgrade is finished") {
+			s.t.Errorf("%s during the hold: %v\n%s", setting, err, out)
+		}
 	}
 }

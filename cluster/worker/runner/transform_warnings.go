@@ -1,8 +1,9 @@
 package runner
 
-// Transforms can make a target differ from its source without an error, in two ways:
+// Transforms can make a target differ from its source without an error, in three ways:
 //
 //   - A step reports that it has changed or missed a value; see connect.Record.Warn. That is an incident of a source or a sink.
+//   - A step names a field that no record has had. That ends with the first record that has it.
 //   - A filter drops the update or the deletion of a row that a sink keeps by key, so that the row stays as it was. The offset of the
 //     partition keeps that until a user sets it. A deletion needs only one of its event and its tombstone.
 
@@ -23,7 +24,7 @@ const FilteredKey = "filtered.changes"
 // stepWarnings has when the steps last gave each warning, in Unix seconds.
 type stepWarnings map[string]int64
 
-// recent adds the new warnings of the chain, which keep stores for later attempts, and returns those of the last hour.
+// recent adds the new warnings of the chain, which keep stores for later attempts, and returns those that still hold.
 func (w stepWarnings) recent(s *taskEnv, keep func(subject, warning string)) []string {
 	maps.DeleteFunc(w, func(_ string, at int64) bool { return !s.isRecent(at) })
 	for _, text := range s.Chain.TakeWarnings() {
@@ -34,7 +35,7 @@ func (w stepWarnings) recent(s *taskEnv, keep func(subject, warning string)) []s
 			keep(text, text)
 		}
 	}
-	return slices.Sorted(maps.Keys(w))
+	return append(slices.Sorted(maps.Keys(w)), s.Chain.UnknownFields()...)
 }
 
 // transformWarnings goes to the status, and to those who read the source's tables.

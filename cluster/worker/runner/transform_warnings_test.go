@@ -173,3 +173,22 @@ func TestWarningsOfSteps(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a field that no record has had is in the status of a sink, but is no incident that the next attempt inherits.
+func TestWarningOfUnknownField(t *testing.T) {
+	w := newWorld(t, 1)
+	w.ends(w.attempt(w.script(1, 10).plugin()), nil)
+	sink := w.attempt(discarding)
+	sink.Chain, _ = transform.NewChain(connect.Config{
+		"transforms": "m", "transforms.m.type": "MaskField", "transforms.m.fields": "emial",
+	}, transform.BuiltIn())
+	sink.Transform = func(*connect.Record) (bool, error) { // the converter gives only text
+		return sink.Chain.Apply(&connect.Record{Value: data.Value{Tree: data.Object{{Name: "email", Value: "a@b.org"}}}})
+	}
+	running := w.start(sink)
+	w.until("the sink warns", func() bool { return warns(sink, `has had a field "emial"`) })
+	w.must(running.stop())
+	if got := w.opened(w.attempt(discarding), 0).Warnings; len(got) > 0 {
+		t.Errorf("without the transform: %q", got)
+	}
+}

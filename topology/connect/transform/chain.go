@@ -38,6 +38,7 @@ type link struct {
 	dropsByName bool      // see DroppedByName
 	mentions    []mention // of Expr
 	named       []namedField
+	wanted      []*wantedField
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -46,17 +47,18 @@ type link struct {
 	isExpr, routes bool                              // routes: an expression chooses the topic
 }
 
-// NewChain reads the settings transforms, transforms.*, predicates and predicates.*. kinds lists the types that
+// NewChain reads the settings transforms, transforms.*, predicates, predicates.* and optional.fields. kinds lists the types that
 // transforms.ALIAS.type may name, such as BuiltIn. Problems have fully qualified keys; if there are any, the Chain is nil.
 func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Problem) {
 	tests, problems := newTests(c)
 	names, more := aliases(c, "transforms")
 	problems = append(problems, more...)
-	chain := &Chain{warnings: map[string]bool{}}
+	chain, optional := &Chain{warnings: map[string]bool{}}, c.List(optionalKey)
 	for _, alias := range names {
 		prefix := "transforms." + alias + "."
 		l, more := newLink(c.Below(prefix), kinds, tests)
 		l.alias, l.warn = alias, func(warning string) { chain.warn("transform " + alias + ": " + warning) }
+		l.wanted = slices.DeleteFunc(l.wanted, func(f *wantedField) bool { return slices.Contains(optional, f.name) })
 		chain.links = append(chain.links, l)
 		problems = append(problems, below(prefix, more)...)
 	}
@@ -79,6 +81,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		if l.when != nil && l.when(r) == l.negate {
 			continue
 		}
+		l.noteFields(r)
 		key, value, was := r.Key, r.Value, r.Value
 		r.Warn = l.warn
 		if l.masked != nil && len(columns.traces) > 0 {
@@ -200,6 +203,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 			l.masked = side
 		}
 		l.role, l.named = maskRoleOf(kind.Name, c), namedFieldsOf(kind.Name, c, l.assignments)
+		l.wanted = wantedFieldsOf(kind.Name, c)
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 		l.dropsByName = kind.Name == unwrap.Name && !dropsDeletionsUnasked(c) || kind.Name == eventRouter.Name
 		if l.isExpr {

@@ -4,7 +4,7 @@
 //	settings → NewChain → Chain.Apply(record) → predicate? → step → predicate? → step …
 //
 // Invariants:
-//   - A chain is a pure function of its settings and the record, so it also runs in a topology or a test.
+//   - A chain's result is a pure function of its settings and the record, so it also runs in a topology or a test.
 //   - No step modifies a tree, a schema or a slice of headers that it was given.
 //   - A null key or value passes unchanged through a step that works on fields.
 //   - A step builds its output schema once for each address of an input schema, so that downstream caches keep hitting.

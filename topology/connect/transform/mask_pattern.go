@@ -57,13 +57,16 @@ type masking struct {
 	hash    hash.Hash // may be nil
 	room    int       // what is left of maxGrowth
 
-	guessesCards bool         // it searches all fields for cards
+	guessesCards bool // it searches all fields for cards
+	hasRegex     bool
+	matchesParts bool         // it has both a regex and fields
 	everything   bool         // see masksEverything
 	warn         func(string) // of the current record; may be nil
 }
 
 func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
-	m := &masking{everything: masksEverything(c)}
+	m := &masking{everything: masksEverything(c), hasRegex: c["regex"] != ""}
+	m.matchesParts = m.hasRegex && len(c.List("fields")) > 0
 	names := c.List("patterns")
 	if len(names) == 0 && c["regex"] == "" {
 		names = []string{"ip", "email", "card"}
@@ -77,7 +80,7 @@ func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
 		m.finders = append(m.finders, finders...)
 		m.guessesCards = m.guessesCards || strings.EqualFold(name, "card") && len(c.List("fields")) == 0
 	}
-	if c["regex"] != "" {
+	if m.hasRegex {
 		if problems := m.addRegex(c); problems != nil {
 			return nil, problems
 		}
@@ -89,6 +92,7 @@ func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
 	return func(v data.Value, r *connect.Record) (_ data.Value, err error) {
 		m.room, m.warn = maxGrowth, r.Warn
 		if len(fields) == 0 {
+			m.warnOfUnmasked(v)
 			v.Tree, err = m.tree(v, "")
 			return v, err
 		}
@@ -126,6 +130,7 @@ func (m *masking) fields(v data.Value, fields []*Field) (data.Value, error) {
 	v, err := defaults(false).own(v)
 	for i := 0; i < len(fields) && err == nil; i++ {
 		if field, ok := fields[i].Get(v); ok {
+			m.warnOfUnmaskedIn(field, fields[i].name)
 			field.Tree, err = m.tree(field, fields[i].name)
 			v.Tree = withMember(v.Tree.(data.Object), fields[i].in(v), field.Tree)
 		}
@@ -190,18 +195,22 @@ func (m *masking) bytes(b []byte, name string) ([]byte, error) {
 	case m.everything: // as in a sink, which sees base64
 		text = base64.StdEncoding.EncodeToString(b)
 	default:
-		subject := "a key or value"
-		if name != "" {
-			subject = fmt.Sprintf("field %.100q", name)
-		}
 		if m.warn != nil {
-			m.warn(subject + " has bytes that are not UTF-8, which MaskPattern cannot search, so they have passed unmasked: hide them " +
+			m.warn(subjectOf(name) + " has bytes that are not UTF-8, which MaskPattern cannot search, so they have passed unmasked: hide them " +
 				"in an earlier MaskPattern with regex=.+ and fields, drop them with ReplaceField, or list only the other fields in fields")
 		}
 		return b, nil
 	}
 	masked, err := m.text(text)
 	return []byte(masked), err
+}
+
+// subjectOf words the name of the nearest field for a warning.
+func subjectOf(name string) string {
+	if name == "" {
+		return "a key or value"
+	}
+	return fmt.Sprintf("field %.100q", name)
 }
 
 // text matches all patterns against the original s, so that none matches in another's mask. Overlapping matches are masked as

@@ -47,7 +47,7 @@ func mentionsOf(c connect.Config) (all []mention) {
 	for _, key := range slices.Sorted(maps.Keys(c)) {
 		source := c[key]
 		target, sets := strings.CutPrefix(key, "set.")
-		if !sets && key != "filter" && key != "topic" {
+		if !isExpression(key) {
 			continue
 		}
 		m, end := mention{key: key, readsNotes: strings.Contains(source, change.HeaderExact)}, -1
@@ -72,6 +72,11 @@ func mentionsOf(c connect.Config) (all []mention) {
 		}
 	}
 	return all
+}
+
+// isExpression takes a setting of Expr.
+func isExpression(key string) bool {
+	return strings.HasPrefix(key, "set.") || key == "filter" || key == "topic"
 }
 
 // isDecoded reports whether the field that ends at source[at] is inside a call of fromBase64, or is the last one before an indirect call.

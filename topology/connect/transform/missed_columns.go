@@ -47,10 +47,7 @@ func namedFieldsOf(kind string, c connect.Config, assignments []assignment) (all
 	case replaceField.name + "$Value":
 		add(hidesField, slices.Concat(c.List("exclude"), c.List("blacklist"))...)
 		add(keepsField, slices.Concat(c.List("include"), c.List("whitelist"))...)
-		for _, pair := range c.List("renames") {
-			from, _, _ := strings.Cut(pair, ":")
-			add(changesField, strings.TrimSpace(from))
-		}
+		add(changesField, firstOfPairs(c.List("renames"))...)
 	default:
 		for _, a := range assignments {
 			if isCopy := a.from != nil; !isCopy { // a copy may be meant to lift a column out of its row

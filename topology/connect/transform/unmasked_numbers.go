@@ -1,0 +1,89 @@
+package transform
+
+// MaskPattern cannot mask a number, since a mask is text and would change the field's type. But a card or a social security number may
+// well be a JSON number or a bigint. So a number whose digits would be masked in a text is a warning.
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// smallestCard has 13 digits.
+const smallestCard = 2e12
+
+// warnOfUnmasked takes a whole key or value. Beside its rows, an envelope has only positions and times.
+func (m *masking) warnOfUnmasked(v data.Value) {
+	if c, isEnvelope := change.Of(v); isEnvelope {
+		m.warnOfUnmaskedIn(c.Before, "")
+		m.warnOfUnmaskedIn(c.After, "")
+	} else {
+		m.warnOfUnmaskedIn(v, "")
+	}
+}
+
+// warnOfUnmaskedIn takes the name of the nearest field.
+func (m *masking) warnOfUnmaskedIn(v data.Value, name string) {
+	if m.warn == nil {
+		return
+	}
+	switch tree := v.Tree.(type) {
+	case []any:
+		for _, element := range tree {
+			m.warnOfUnmaskedIn(v.Element(element), name)
+		}
+	case data.Object:
+		for i := range tree {
+			m.warnOfUnmaskedIn(v.Member(i), tree[i].Name)
+		}
+	case data.Map:
+		for _, entry := range tree {
+			m.warnOfUnmaskedIn(v.Element(entry.Value), name)
+		}
+	default:
+		if digits := m.digitsOf(v); digits != "" && m.matchesNumber(digits) {
+			m.warn(subjectOf(name) + " has a number that fits a pattern, but MaskPattern masks only text, so it has passed unmasked: if it is " +
+				"personal data, make it a string with an earlier Cast, or drop it with an earlier ReplaceField; otherwise list only the other " +
+				"fields in fields")
+		}
+	}
+}
+
+// digitsOf returns a number without its sign and a fraction of zeros, or "" for anything that no pattern can match.
+func (m *masking) digitsOf(v data.Value) string {
+	isTime := v.Schema != nil && strings.HasPrefix(v.Schema.Name, "io.debezium.time.")
+	if isTime && !m.matchesParts {
+		return ""
+	}
+	var text string
+	switch tree := v.Tree.(type) {
+	case int8, int16, int32, float32:
+		if m.hasRegex {
+			text = textOf(tree)
+		}
+	case int64:
+		if m.hasRegex || tree >= smallestCard {
+			text = strconv.FormatInt(tree, 10)
+		}
+	case float64:
+		if m.hasRegex || tree >= smallestCard && tree == math.Trunc(tree) {
+			text = strconv.FormatFloat(tree, 'f', -1, 64)
+		}
+	case data.Decimal:
+		text = textOf(tree)
+	}
+	if whole, fraction, _ := strings.Cut(text, "."); strings.Trim(fraction, "0") == "" {
+		text = whole
+	}
+	return strings.TrimPrefix(text, "-")
+}
+
+// matchesNumber passes over a match of some digits, which is chance unless the user has chosen both the field and the pattern.
+func (m *masking) matchesNumber(digits string) bool {
+	counts := func(f finding) bool { return m.matchesParts || f.to-f.from == len(digits) }
+	return slices.ContainsFunc(m.finders, func(find finder) bool { return slices.ContainsFunc(find(nil, digits), counts) })
+}
