@@ -76,3 +76,16 @@ func TestTableOfDeletedTopic(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a sink without any topic, which opens no plugin, warns too, and with the same ID.
+func TestTableOfSinkWithoutTopics(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		w.write(0, "a")
+		w.create("lake", icebergOfT)
+		w.hasRows("lake", "t", 1)
+		w.ok(w.patch("lake", "topics", "later"))
+		warning := w.warnsOnce("lake", `"lake.t" is no longer written`)
+		w.produce("later", `{"n":1}`)
+		w.equal(w.warnsOnce("lake", ""), warning)
+	})
+}

@@ -182,7 +182,7 @@ func TestRebuildOfUnwrappedTable(t *testing.T) {
 			w.ok(failed(w.api().AlterOffsets(w.ctx, w.who, "lake", report.Offsets{Offsets: []report.Offset{first}})))
 		})
 		w.hasRows("lake", "again", 1)
-		w.warns("lake", "")
+		w.warnsOnce("lake", `"lake.t" is no longer written`)
 	})
 }
 

@@ -157,7 +157,7 @@ func TestSinkMissesTombstone(t *testing.T) {
 			w.reset("rebuilt")
 		})
 		w.hasRows("rebuilt", "again", 2)
-		w.warns("rebuilt", "")
+		w.warnsOnce("rebuilt", `"rebuilt.t" is no longer written`)
 		w.accept("accepted")
 		w.warns("accepted", "")
 	})
@@ -314,7 +314,7 @@ func TestResetOfDeletedTopic(t *testing.T) {
 				})
 				w.write(0, "b")
 				w.hasRows("lake", "again", 1)
-				w.warns("lake", "")
+				w.warnsOnce("lake", `"lake.t" is no longer written`)
 			})
 		})
 	}
