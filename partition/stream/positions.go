@@ -81,6 +81,8 @@ type position struct {
 	HoleAt   time.Time     `json:"hole_at,omitzero"`
 
 	Retired time.Time `json:"retired,omitzero"` // when the source was removed; it continues here if it is added again
+	// MirrorEnd is the end of the stream when its mirror was retired. Next may be behind that after a crash.
+	MirrorEnd record.Offset `json:"mirror_end,omitempty"`
 
 	// Shown for noticeFor.
 	Missed   int64     `json:"missed,omitempty"`
@@ -316,7 +318,9 @@ func (c *Core) retire() {
 			continue
 		}
 		if retired = append(retired, p); p.Retired.IsZero() {
-			p.Retired = c.wall.UTC()
+			if p.Retired = c.wall.UTC(); p.Mirror {
+				p.MirrorEnd = c.index.End()
+			}
 			ps.touch(p)
 		}
 	}

@@ -33,10 +33,11 @@ func (f *feed) mayRepeat(p *position) bool {
 func (c *Core) describeRepeats(f *feed, first record.Offset) string {
 	end, lasting := first, ""
 	for _, p := range c.positions.byID {
-		if p.Next <= first || !f.mayRepeat(p) {
+		copied := max(p.Next, p.MirrorEnd)
+		if copied <= first || !f.mayRepeat(p) {
 			continue
 		}
-		if end = max(end, p.Next); p.Retired.IsZero() {
+		if end = max(end, copied); p.Retired.IsZero() {
 			lasting = ", and so may later ones until you remove one of the two"
 		}
 	}

@@ -84,6 +84,17 @@ func TestSourceRepeatsMirror(t *testing.T) {
 	s.reports(t, "1 to 3 may be copied twice")
 }
 
+// Goal: the range includes a mirror's copies after its last saved position. Method: saves fail until a crash.
+func TestSourceRepeatsUnsavedMirror(t *testing.T) {
+	s := caughtUp(mirrorOfA)
+	s.refusal = errLost
+	s.origins["a"].produce("k", false)
+	s.pass(time.Second)
+	same(t, "records", len(s.log), 4)
+	s.whileDown(func(*world) { s.refusal = nil }, sourceOfA.Sources...)
+	s.reports(t, "1 to 4 may be copied twice")
+}
+
 // Goal: nothing is repeated before its report is saved. Method: a source returns to its earlier position, and saves fail from the
 // origin's first response on, until a restart.
 func TestRepeatsWaitForTheirReport(t *testing.T) {

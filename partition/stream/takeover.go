@@ -240,7 +240,7 @@ func (c *Core) cutReplaced(f *feed, end record.Offset) {
 			p.Tally = p.Tally.afterLostEnd()
 		}
 		c.retag(p)
-		p.Next, p.Seen = min(p.Next, end), Reached{}
+		p.Next, p.MirrorEnd, p.Seen = min(p.Next, end), min(p.MirrorEnd, end), Reached{}
 		c.positions.touch(p)
 	}
 }
