@@ -23,10 +23,12 @@ func (r *release) pythonWheel(w io.Writer) error {
 	}
 	cmd := exec.Command("python3", "-m", "pip", "wheel", "--quiet", "--no-input", "--no-deps", "--wheel-dir", r.work, ".")
 	// A wheel names the version of its build backend, so that is pinned. pip before 25.3 reads only the first variable.
-	const pinned = "requirements/newest.txt"
+	pinned := filepath.Join(source, "requirements", "newest.txt")
 	cmd.Dir = source
-	cmd.Env = append(os.Environ(), fmt.Sprint("SOURCE_DATE_EPOCH=", r.at.Unix()),
-		"PIP_CONSTRAINT="+filepath.Join(source, pinned), "PIP_BUILD_CONSTRAINT="+filepath.Join(source, pinned))
+	cmd.Env = append(os.Environ(), fmt.Sprint("SOURCE_DATE_EPOCH=", r.at.Unix()), "PIP_CONSTRAINT="+pinned)
+	if isIsolated := os.Getenv("PIP_NO_BUILD_ISOLATION") == ""; isIsolated { // otherwise pip takes the installed backend, and rejects a pin
+		cmd.Env = append(cmd.Env, "PIP_BUILD_CONSTRAINT="+pinned)
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("it needs python3 with pip, and -wheel=false leaves it out: %w\n%s", err, out)
 	}
