@@ -5,8 +5,14 @@ package worker_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	icebergsink "github.com/millstream-io/millstream/cluster/connectors/iceberg"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // allWarnings returns those of a sink with any number of tasks, which have had time to catch up.
@@ -87,5 +93,44 @@ func TestTableOfSinkWithoutTopics(t *testing.T) {
 		warning := w.warnsOnce("lake", `"lake.t" is no longer written`)
 		w.produce("later", `{"n":1}`)
 		w.equal(w.warnsOnce("lake", ""), warning)
+	})
+}
+
+// Goal: many tables of a sink without any topic share a warning, whose acceptance lasts when one of the topics returns.
+func TestManyTablesOfSinkWithoutTopics(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		const tables = 22
+		for i := range tables {
+			w.produce(fmt.Sprint("in", i), `{"n":1}`)
+		}
+		w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics.regex=in.+", 1))
+		for i := range tables {
+			w.hasRows("lake", fmt.Sprint("in", i), 1)
+		}
+		w.ok(w.patch("lake", "topics.regex", "later"))
+		_, ids, _ := strings.Cut(w.warnsOnce("lake", "22 tables"), " add ")
+		w.ok(w.patch("lake", "warnings.dismissed", strings.Fields(ids)[0]))
+		w.equal(w.allWarnings("lake"), "[]")
+		w.ok(w.patch("lake", "topics.regex", "in0"))
+		w.equal(w.allWarnings("lake"), "[]")
+	})
+}
+
+// Goal: the search for left tables does not make a status read secrets or compile transforms. Method: the plugin counts its validations,
+// which are a part of the same step.
+func TestStatusDoesNotPrepareIcebergSink(t *testing.T) {
+	var validations atomic.Int64
+	plugin := icebergsink.Sink()
+	plugin.Validate = func(connect.Config) []connect.Problem { validations.Add(1); return nil }
+	c := cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{plugin}}}
+	c.ObjectStore.URL = t.TempDir()
+	withMember(t, c, func(plain world) {
+		w := lakeWorld{world: plain}
+		w.produce("t", `{"n":1}`)
+		w.create("lake", icebergOfT)
+		w.equal(w.allWarnings("lake"), "[]")
+		before := validations.Load()
+		w.status("lake")
+		w.equal(validations.Load()-before, "1") // for the warnings of its sources, as of every sink
 	})
 }

@@ -125,9 +125,12 @@ func (s *sink) hasFormerTopics(name iceberg.Name, ledger table.Ledger) bool {
 	return ledger.Upsert && s.formerTopics(name, topics, &ledger) != nil && s.reach.whyLeft(name, topics, ledger.Routing) == ""
 }
 
+// searchSubject gives the ID of the warning that a search has failed.
+const searchSubject = "idle tables"
+
 // idleWarnings says that openIdle or searchLeft has failed.
 func (s *sink) idleWarnings() []string {
-	id, isShown := s.warningID("idle tables")
+	id, isShown := s.warningID(searchSubject)
 	failure := cmp.Or(s.idleFailure, s.left.failure())
 	if failure == nil || !isShown {
 		return nil

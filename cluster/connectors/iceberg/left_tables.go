@@ -13,52 +13,56 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/rest"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
-	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
 	// inputsTime is how often a task asks for the connector's topics, of which it notices only its own by itself.
 	inputsTime = 5 * time.Second
-	// lookAgainTime is how often the findings are checked, and a search that has failed is repeated.
+	// lookAgainTime is how often the findings are checked.
 	lookAgainTime = time.Minute
-	// Records wait for one step of a search, which ends after either.
+	// Records wait for one step of a search, which begins no further request after either.
 	stepTables = 32
 	stepTime   = 50 * time.Millisecond
-	// maxLeftWarnings is the most tables that have a warning each. More share one.
-	maxLeftWarnings = 20
+	// searchTimeout limits a load or a listing of the search.
+	searchTimeout = 5 * time.Second
+	// searchShare gives the search at most one part in so many of a task's time.
+	searchShare = 20
 )
+
+// searchBackoff is for the requests of the search that have failed.
+var searchBackoff = backoff.Policy{Min: lookAgainTime, Max: time.Hour}
 
 // leftSearch is the state of the search for tables that are left behind.
 type leftSearch struct {
 	builtIn iceberg.Catalog // nil if the node has none
 
-	inputsDue, lookDue time.Time
-	isListed           bool
-	listFailure        error
+	inputsDue, stepDue, lookDue, retryDue time.Time
+	retries                               int  // since the last pass without a failure
+	isRetry                               bool // the present pass over the queue includes the failures
 
 	queue    []candidate
-	found    map[candidate]finding
+	found    map[candidate]iceberg.LeftTable
 	failures map[candidate]error
 	warnings []string // of found; nil: to be written
 }
 
-// candidate is a table that may be left behind.
+// candidate is a table that may be left behind, or without a table's name a namespace to list.
 type candidate struct {
 	name       iceberg.Name
 	isExternal bool
 	isUnlisted bool // only a receipt names its namespace
 }
 
-type finding struct{ id, why string }
-
 func (s *sink) beginSearch() {
-	s.left = leftSearch{builtIn: s.env.Catalog, found: map[candidate]finding{}, failures: map[candidate]error{}}
+	s.left = leftSearch{builtIn: s.env.Catalog, found: map[candidate]iceberg.LeftTable{}, failures: map[candidate]error{}}
 	if s.env.External {
 		s.left.builtIn, _ = s.services.Catalog() // it may have tables from before iceberg.catalog.uri was set
 	}
@@ -66,43 +70,92 @@ func (s *sink) beginSearch() {
 
 // searchLeft takes one step, if any is due. A failure becomes a warning, since no record depends on the search.
 func (s *sink) searchLeft(ctx context.Context) {
-	l, now := &s.left, s.task.Now()
-	if !now.Before(l.inputsDue) {
-		if l.inputsDue = now.Add(inputsTime); s.reach.follow(s.services.Inputs(s.task.Count)) {
-			l.isListed, l.lookDue, l.queue = false, now, nil
-		}
+	l, began := &s.left, s.task.Now()
+	s.planSearch(began)
+	if len(l.queue) == 0 || began.Before(l.stepDue) {
+		return
 	}
-	if len(l.queue) == 0 && !now.Before(l.lookDue) {
-		all := map[candidate]bool{}
-		if l.lookDue = now.Add(lookAgainTime); !l.isListed {
-			l.listFailure = s.listCandidates(ctx, all)
-			l.isListed = l.listFailure == nil
-		}
-		for _, c := range slices.Concat(slices.Collect(maps.Keys(l.found)), slices.Collect(maps.Keys(l.failures))) {
-			all[c] = true
-		}
-		l.queue = slices.SortedFunc(maps.Keys(all), compareCandidates)
-	}
-	for i := 0; i < stepTables && len(l.queue) > 0 && s.task.Now().Sub(now) < stepTime && ctx.Err() == nil; i++ {
+	for i := 0; i < stepTables && len(l.queue) > 0 && s.task.Now().Sub(began) < stepTime && ctx.Err() == nil; i++ {
 		c := l.queue[0]
 		l.queue = l.queue[1:]
-		f, err := s.examine(ctx, c)
-		if err != nil {
-			l.failures[c] = fmt.Errorf("table %q: %w", c.name, err)
-		} else {
-			l.note(c, f)
+		delete(l.failures, c)
+		if err := s.visit(ctx, c); err != nil {
+			l.failures[c] = err
 		}
+	}
+	now := s.task.Now()
+	if l.stepDue = began.Add(searchShare * now.Sub(began)); len(l.queue) > 0 {
+		return
+	}
+	if l.lookDue = now.Add(lookAgainTime); len(l.failures) == 0 {
+		l.retries, l.retryDue = 0, now
+	} else if l.isRetry {
+		l.retries, l.retryDue = l.retries+1, now.Add(searchBackoff.Delay(l.retries))
 	}
 }
 
-func compareCandidates(a, b candidate) int { return strings.Compare(a.name.String(), b.name.String()) }
-
-// note replaces what is known of a table. The zero finding means that it is not left behind.
-func (l *leftSearch) note(c candidate, f finding) {
-	if delete(l.failures, c); f == l.found[c] {
+// planSearch fills the queue: with everything at first and when the topics have changed, and otherwise with the findings and failures.
+func (s *sink) planSearch(now time.Time) {
+	l := &s.left
+	known := func() []candidate { return slices.Collect(maps.Keys(l.found)) }
+	if isNew := l.inputsDue.IsZero(); !now.Before(l.inputsDue) {
+		if l.inputsDue = now.Add(inputsTime); s.reach.follow(s.services.Inputs(s.task.Count)) || isNew {
+			l.queue, l.isRetry = nil, true
+			l.enqueue(slices.Concat(s.firstCandidates(), known(), slices.Collect(maps.Keys(l.failures))))
+		}
+	}
+	if len(l.queue) > 0 || now.Before(l.lookDue) {
 		return
 	}
-	if l.found[c], l.warnings = f, nil; f == (finding{}) {
+	_, isShown := s.warningID(searchSubject) // an accepted failure is not worth another request
+	l.lookDue, l.isRetry = now.Add(lookAgainTime), isShown && !now.Before(l.retryDue)
+	if l.enqueue(known()); l.isRetry {
+		l.enqueue(slices.Collect(maps.Keys(l.failures)))
+	}
+}
+
+func (l *leftSearch) enqueue(more []candidate) {
+	l.queue = append(l.queue, more...)
+	slices.SortFunc(l.queue, compareCandidates)
+	l.queue = slices.Compact(l.queue)
+}
+
+// compareCandidates puts namespaces first.
+func compareCandidates(a, b candidate) int {
+	return cmp.Or(strings.Compare(a.name.Table, b.name.Table), strings.Compare(a.name.Namespace, b.name.Namespace))
+}
+
+// visit makes at most one load or listing.
+func (s *sink) visit(ctx context.Context, c candidate) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	catalog, subject := s.left.builtIn, fmt.Sprintf("table %q", c.name)
+	if c.isExternal {
+		catalog = s.env.Catalog
+	}
+	if c.name.Table == "" {
+		subject, err = fmt.Sprintf("namespace %q", c.name.Namespace), s.list(ctx, catalog, c)
+	} else {
+		var t iceberg.LeftTable
+		if t, err = s.examine(ctx, catalog, c); err == nil {
+			s.left.note(c, t)
+		}
+	}
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("%s: no response within %v", subject, searchTimeout)
+	}
+	return fmt.Errorf("%s: %w", subject, err)
+}
+
+// note replaces what is known of a table. The zero value means that it needs no warning.
+func (l *leftSearch) note(c candidate, t iceberg.LeftTable) {
+	if delete(l.failures, c); t == l.found[c] {
+		return
+	}
+	if l.found[c], l.warnings = t, nil; t == (iceberg.LeftTable{}) {
 		delete(l.found, c)
 	}
 }
@@ -110,7 +163,7 @@ func (l *leftSearch) note(c candidate, f finding) {
 // noteWritten ends the warning about a table that has got records.
 func (s *sink) noteWritten(name iceberg.Name) {
 	for _, isUnlisted := range []bool{false, true} {
-		s.left.note(candidate{name, s.env.External, isUnlisted}, finding{})
+		s.left.note(candidate{name, s.env.External, isUnlisted}, iceberg.LeftTable{})
 	}
 }
 
@@ -130,79 +183,88 @@ func (s *sink) listedNamespaces() map[string]bool {
 	return all
 }
 
-// listCandidates adds the tables that this task has to examine. It continues after an error.
-func (s *sink) listCandidates(ctx context.Context, all map[candidate]bool) (first error) {
-	add := func(c candidate) {
-		if len(all) >= maxOpenTables {
-			first = cmp.Or(first, fmt.Errorf("its namespaces have more than %d other tables", maxOpenTables))
-		} else if c.isExternal != s.env.External || s.reach.tables[c.name] == nil {
-			all[c] = true
-		}
-	}
-	list := func(catalog iceberg.Catalog, namespace string, isExternal bool) {
-		names, err := catalog.Tables(ctx, namespace)
-		if !rest.IsForbidden(err) {
-			first = cmp.Or(first, err)
-		}
-		for _, name := range names {
-			add(candidate{name: iceberg.Name{Namespace: namespace, Table: name}, isExternal: isExternal})
-		}
-	}
+// firstCandidates returns the namespaces that this task has to list, and the tables that it knows by receipts.
+func (s *sink) firstCandidates() (all []candidate) {
 	isFirst, listed := s.isFirst(), s.listedNamespaces()
 	if isFirst && s.left.builtIn != nil {
-		list(s.left.builtIn, s.task.Connector, false)
+		all = append(all, candidate{name: iceberg.Name{Namespace: s.task.Connector}})
 	}
 	if !s.env.External {
-		return first
+		return all
 	}
 	for _, text := range s.receipts {
 		for _, r := range parseReceipts(text) {
-			if isFirst || !listed[r.Namespace] {
-				add(candidate{r.name(), true, !listed[r.Namespace]})
+			if c := (candidate{r.name(), true, !listed[r.Namespace]}); (isFirst || c.isUnlisted) && !s.isWritten(c) {
+				all = append(all, c)
 			}
 		}
 	}
 	if isFirst {
-		for _, namespace := range slices.Sorted(maps.Keys(listed)) {
-			list(s.env.Catalog, namespace, true)
+		for namespace := range listed {
+			all = append(all, candidate{name: iceberg.Name{Namespace: namespace}, isExternal: true})
 		}
 	}
-	return first
+	return all
 }
 
-// examine reads only a table's metadata.
-func (s *sink) examine(ctx context.Context, c candidate) (finding, error) {
-	catalog, isPresent := s.left.builtIn, c.isExternal == s.env.External
-	if c.isExternal {
-		catalog = s.env.Catalog
+// isWritten reports whether the settings alone show that a topic leads to a table.
+func (s *sink) isWritten(c candidate) bool {
+	return c.isExternal == s.env.External && s.reach.tables[c.name] != nil
+}
+
+// list adds the tables of a namespace to the queue, also some before an error.
+func (s *sink) list(ctx context.Context, catalog iceberg.Catalog, c candidate) error {
+	if !s.isFirst() {
+		return nil
 	}
-	if !c.isUnlisted && !s.isFirst() || isPresent && s.reach.tables[c.name] != nil {
-		return finding{}, nil
+	names, err := catalog.Tables(ctx, c.name.Namespace)
+	if rest.IsForbidden(err) {
+		err = nil
+	}
+	var more []candidate
+	for _, c.name.Table = range names {
+		if len(s.left.queue)+len(more) >= maxOpenTables {
+			err = cmp.Or(err, fmt.Errorf("the sink's namespaces have more than %d other tables", maxOpenTables))
+			break
+		}
+		if c.name.Table != "" && !s.isWritten(c) {
+			more = append(more, c)
+		}
+	}
+	s.left.enqueue(more)
+	return err
+}
+
+// examine reads only a table's metadata. It returns the zero value unless the table needs a warning.
+func (s *sink) examine(ctx context.Context, catalog iceberg.Catalog, c candidate) (none iceberg.LeftTable, _ error) {
+	if !c.isUnlisted && !s.isFirst() || s.isWritten(c) {
+		return none, nil
 	}
 	t, err := catalog.Load(ctx, c.name)
 	if errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign) || rest.IsForbidden(err) && !s.hasReceipt(c.name) {
-		return finding{}, nil
+		return none, nil
 	} else if err != nil {
-		return finding{}, err
+		return none, err
 	}
 	// The built-in catalog keeps its tables in a recovery, which changes the cluster's ID. In another, a namesake may still write them.
 	ledger, topics := table.StoredLedger(t.Metadata), t.Topics()
 	if ledger.Connector != s.task.Connector || c.isExternal && ledger.Cluster != s.task.ClusterID {
-		return finding{}, nil
+		return none, nil
 	}
 	if i := slices.IndexFunc(topics, s.reach.reads); c.isUnlisted && i >= 0 && s.reach.inputs[topics[i]] != s.task.Number {
-		return finding{}, nil
+		return none, nil
 	}
-	why := "of the built-in catalog is no longer written, because " + keyCatalog + " is set"
-	if isPresent {
-		why = s.reach.whyLeft(c.name, topics, ledger.Routing)
+	left := iceberg.LeftTable{Name: c.name, UUID: t.UUID, IsExternal: c.isExternal}
+	left.NewestMs, _ = strconv.ParseInt(t.Properties[iceberg.PropertyNewest], 10, 64) // 0 without the property
+	if c.isExternal != s.env.External {
+		left.Why = "of the built-in catalog is no longer written, because " + keyCatalog + " is set"
+	} else if left.Why = s.reach.whyLeft(c.name, topics, ledger.Routing); slices.ContainsFunc(topics, s.reach.reads) {
+		left.Change = ledger.Routing + s.reach.routing(c.name)
 	}
-	// To accept a table does not accept that it is left behind again after later records.
-	id, isShown := s.warningID("left " + t.UUID + t.Properties[iceberg.PropertyNewest])
-	if why == "" || !isShown {
-		return finding{}, nil
+	if left.Why == "" || left.IsAccepted(s.task.Config.List(keyDismissed)) {
+		return none, nil
 	}
-	return finding{id, why}, nil
+	return left, nil
 }
 
 func (s *sink) hasReceipt(name iceberg.Name) bool {
@@ -216,8 +278,8 @@ func (s *sink) hasReceipt(name iceberg.Name) bool {
 
 // failure returns one reason why findings may be missing, or nil.
 func (l *leftSearch) failure() error {
-	if l.listFailure != nil || len(l.failures) == 0 {
-		return l.listFailure
+	if len(l.failures) == 0 {
+		return nil
 	}
 	return l.failures[slices.MinFunc(slices.Collect(maps.Keys(l.failures)), compareCandidates)]
 }
@@ -225,36 +287,14 @@ func (l *leftSearch) failure() error {
 // leftWarnings returns a read-only slice.
 func (s *sink) leftWarnings() []string {
 	l := &s.left
-	if l.warnings != nil {
-		return l.warnings
-	}
-	l.warnings = []string{}
-	all := slices.SortedFunc(maps.Keys(l.found), compareCandidates)
-	if len(all) <= maxLeftWarnings {
-		for _, c := range all {
-			l.warnings = append(l.warnings, fmt.Sprintf("table %q %s. Its readers get no new rows. Point the sink at it again, or move them and "+
-				"%s; to keep it as it is, add %s to %s", c.name, l.found[c].why, s.removalAdvice(c), l.found[c].id, keyDismissed))
+	if l.warnings == nil && len(l.found) > 0 {
+		var all []iceberg.LeftTable
+		for _, c := range slices.SortedFunc(maps.Keys(l.found), compareCandidates) {
+			all = append(all, l.found[c])
 		}
-		return l.warnings
-	}
-	var ids, names []string
-	for _, c := range all {
-		ids, names = append(ids, l.found[c].id), append(names, c.name.String())
-	}
-	if id, isShown := s.warningID(strings.Join(slices.Sorted(slices.Values(ids)), ",")); isShown {
-		l.warnings = append(l.warnings, fmt.Sprintf("%d tables are left behind by the sink's topics or settings, so their readers get no new "+
-			"rows. Point the sink at them again, or remove each; for the first, %s. To keep them all as they are, add %s to %s. They are %.800s",
-			len(all), s.removalAdvice(all[0]), id, keyDismissed, strings.Join(names, ", ")))
+		l.warnings = iceberg.LeftWarnings(s.task.Connector, all)
 	}
 	return l.warnings
-}
-
-func (s *sink) removalAdvice(c candidate) string {
-	if c.isExternal {
-		return "drop the table in its catalog"
-	}
-	return fmt.Sprintf("run `millstream connect stop %s`, `millstream iceberg rm %s --yes` and `millstream connect resume %[1]s`",
-		s.task.Connector, capturestate.ShellWord(c.name.String()))
 }
 
 // formerTopics returns the topics that have rows in a table, and no longer lead to it.

@@ -1,11 +1,13 @@
 package iceberg
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -26,7 +28,7 @@ func (a *attempt) acceptance() []string {
 		a.w.t.Fatalf("warnings %q", all)
 	}
 	_, id, _ := strings.Cut(all[0], " add ")
-	return []string{keyDismissed, id[:8]}
+	return []string{keyDismissed, strings.Fields(id)[0]}
 }
 
 // Goal: the table of a former topic warns until each remedy, and an acceptance does not cover a later time.
@@ -87,7 +89,7 @@ func regexRouter(replacement string) []string {
 	}
 }
 
-// Goal: new settings warn of a table if they leave it behind, and its removal leaves no other warning. Method: pairs of settings.
+// Goal: new settings warn of a table if they leave it behind, and the removal of a surely left one ends that. Method: pairs of settings.
 func TestSettingsLeaveTable(t *testing.T) {
 	const mayBeLeft = `table "test.orders" may no longer be written`
 	byTime := func(format string) []string {
@@ -118,7 +120,7 @@ func TestSettingsLeaveTable(t *testing.T) {
 			a := w.start(c.before...)
 			a.deliver(w.record(0, "", `{"n":1,"to":"orders"}`))
 			a = a.restart(c.after...)
-			if a.expectWarning(c.want); c.want != "" {
+			if a.expectWarning(c.want); c.want == isLeft {
 				delete(w.tables, orders)
 				a.restart(c.after...).expectWarning("")
 			}
@@ -149,7 +151,7 @@ func TestManyLeftTables(t *testing.T) {
 	w.listFailure = errors.New("no listing")
 	a = a.restart()
 	all := a.Warnings()
-	if len(all) != 2 || !strings.HasPrefix(all[0], fmt.Sprint(stepTables, " tables")) || !strings.Contains(all[1], "no listing") {
+	if len(all) != 2 || !strings.HasPrefix(all[0], fmt.Sprint(stepTables-1, " tables")) || !strings.Contains(all[1], "no listing") {
 		t.Errorf("warnings %q", all)
 	}
 	w.listFailure = nil
@@ -225,8 +227,119 @@ func TestLeftTablesOfExternalCatalog(t *testing.T) {
 	clear(w.receipts)
 	search(nil, "sales.other", `"sales.orders" is no longer written`)
 	search(nil, "crm.orders", "")
-	w.receipts[w.record(0, "", "").Place.Partition] = withReceipt("", receiptOf(moved, w.tables[moved].Metadata, 1, ""))
+	w.receipts[w.record(0, "", "").Place.Partition] = withReceipt("", receiptOf(moved, w.tables[moved].Metadata, 1))
 	search(nil, "crm.orders", `"sales.orders" is no longer written`)
 	w.cluster = "two"
 	search(nil, "sales.other", "")
+}
+
+// Goal: a catalog that does not respond takes little of a task's time, and none once the failure is accepted. Method: requests about
+// the tables of another writer, or the listing, last until their deadline, while the task runs for two hours.
+func TestSlowCatalog(t *testing.T) {
+	const period = 2 * time.Hour
+	for name, c := range map[string]struct {
+		tables int // 0: the listing is slow
+		most   time.Duration
+	}{"a listing": {0, time.Minute}, "a table": {1, time.Minute}, "many tables": {500, period / 15}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			a := w.start()
+			a.deliver(w.record(0, "", `{"n":1}`))
+			for i := range c.tables {
+				w.tables[iceberg.Name{Namespace: "test", Table: fmt.Sprint("other", i)}] = w.tables[orders]
+			}
+			requests, spent := 0, time.Duration(0)
+			w.onRead = func(ctx context.Context, name iceberg.Name) error {
+				if name == orders || name.Table == "" && c.tables > 0 {
+					return nil
+				}
+				wait := time.Minute // the client's timeout
+				if deadline, ok := ctx.Deadline(); ok {
+					wait = min(wait, time.Until(deadline))
+				}
+				requests, spent, w.now = requests+1, spent+wait, w.now.Add(wait)
+				return context.DeadlineExceeded
+			}
+			run := func(settings ...string) {
+				a = a.restart(settings...)
+				requests, spent = 0, 0
+				for end := w.now.Add(period); w.now.Before(end); w.now = w.now.Add(time.Second) {
+					before := w.now
+					_, err := a.Held(t.Context())
+					if must(t, err); w.now.Sub(before) > 10*time.Second {
+						t.Fatalf("records have waited for %v", w.now.Sub(before))
+					}
+				}
+			}
+			if run(); spent > c.most || requests < 2 {
+				t.Errorf("%d requests took %v", requests, spent)
+			}
+			a.expectWarning("no response within")
+			if run(a.acceptance()...); c.tables < 2 && requests > 0 {
+				t.Errorf("%d requests after the acceptance", requests)
+			}
+			a.expectWarning("")
+		})
+	}
+}
+
+func exprRouter(topic string) []string {
+	return []string{"transforms", "r", "transforms.r.type", "Expr", "transforms.r.topic", topic}
+}
+
+// Goal: an edit of a router does not hide that a table was dropped, since records may still need it.
+func TestDroppedTableAfterEditOfRouter(t *testing.T) {
+	w, edited := newWorld(t), exprRouter("value.to ?? 'other'")
+	a := w.start(exprRouter("value.to")...)
+	a.deliver(w.record(0, "", `{"n":1}`))
+	delete(w.tables, orders)
+	a = a.restart(edited...)
+	a.expectWarning("cannot be continued")
+	a.restart(append(a.acceptance(), edited...)...).expectWarning("")
+}
+
+// Goal: the warning about a table that may only be idle claims no more, and its remedies work. Its acceptance ends when the table is
+// surely left behind.
+func TestTableThatMayBeIdle(t *testing.T) {
+	w, first, edited := newWorld(t), exprRouter("value.to"), exprRouter("value.to ?? 'other'")
+	a := w.start(first...)
+	a.deliver(w.record(0, "", `{"n":1}`))
+	a = a.restart(edited...)
+	a.expectWarning("If it is only idle")
+	if text := fmt.Sprint(a.Warnings()); strings.Contains(text, "iceberg rm") {
+		t.Errorf("it advises to remove the table: %s", text)
+	}
+	accepted := append(a.acceptance(), edited...)
+	a = a.restart(first...)
+	a.expectWarning("")
+	a = a.restart(accepted...)
+	a.expectWarning("")
+	w.switchTo("other")
+	a.restart(accepted...).expectWarning(isLeft)
+}
+
+// Goal: the acceptance of many tables lasts while some of them are written again, and covers no table that a later change leaves.
+func TestAcceptanceOfManyTables(t *testing.T) {
+	w, byField := newWorld(t), func(field string) []string { return []string{keyDynamic, "true", keyRouteField, field} }
+	a := w.start(byField("a")...)
+	write := func(field string, tables int) {
+		for i := range tables {
+			a.deliver(w.record(0, "", fmt.Sprintf(`{%q:"t%d"}`, field, i)))
+		}
+	}
+	write("a", 22)
+	a = a.restart(byField("b")...)
+	accepted := a.acceptance()
+	restart := func(field string) { a = a.restart(append(byField(field), accepted...)...) }
+	for tables := range 3 {
+		restart("b")
+		write("b", tables)
+		a.expectWarning("")
+	}
+	restart("c")
+	a.expectWarning("22 tables")
+	restart("a")
+	write("a", 22)
+	restart("b")
+	a.expectWarning("22 tables")
 }

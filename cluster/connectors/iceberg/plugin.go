@@ -39,7 +39,7 @@ const (
 	keyMaintenance = "maintenance"
 	keyRetention   = "snapshot.retention.ms"
 	keyBuffer      = "buffer.bytes"
-	keyDismissed   = "warnings.dismissed"
+	keyDismissed   = iceberg.KeyDismissed
 
 	modeAuto   = "auto"
 	modeAppend = "append"

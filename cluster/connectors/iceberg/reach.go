@@ -126,7 +126,7 @@ func (h *reach) formatsOf(name iceberg.Name) (all []string) {
 	return all
 }
 
-// routing identifies the settings that lead records to a table. The table and its receipts store it.
+// routing identifies the settings that lead records to a table. The table stores it.
 func (h *reach) routing(name iceberg.Name) string {
 	text, _ := json.Marshal([]any{h.routers, slices.Sorted(slices.Values(h.formatsOf(name)))}) // these types cannot fail
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text))
@@ -149,11 +149,11 @@ func (h *reach) whyLeft(name iceberg.Name, topics []string, routing string) stri
 	case h.tables[name] != nil || slices.Contains(formats, name.String()):
 		return ""
 	case !slices.ContainsFunc(topics, h.reads):
-		return fmt.Sprintf("is no longer written, because topic %.300s is deleted, or the sink no longer reads it", strings.Join(topics, ", "))
+		return iceberg.WhyUnread(topics)
 	case h.renamer != nil || h.formats != nil && formats == nil:
 		return "is no longer written, because " + keyTables + " or the transforms now lead to other tables"
 	case routing != "" && routing != h.routing(name):
-		return "may no longer be written: it has got no record since the settings that choose the tables have changed"
+		return iceberg.WhyUncertain
 	}
 	return ""
 }

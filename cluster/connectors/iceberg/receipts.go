@@ -20,11 +20,10 @@ type receipt struct {
 	Table     string `json:"t"`
 	UUID      uint32 `json:"u"` // a checksum
 	Sequence  int64  `json:"s"`
-	Routing   string `json:"r,omitempty"` // of the table's Ledger
 }
 
-func receiptOf(name iceberg.Name, m *iceberg.Metadata, sequence int64, routing string) receipt {
-	return receipt{name.Namespace, name.Table, crc32.ChecksumIEEE([]byte(m.UUID)), sequence, routing}
+func receiptOf(name iceberg.Name, m *iceberg.Metadata, sequence int64) receipt {
+	return receipt{name.Namespace, name.Table, crc32.ChecksumIEEE([]byte(m.UUID)), sequence}
 }
 
 func (r receipt) name() iceberg.Name { return iceberg.Name{Namespace: r.Namespace, Table: r.Table} }

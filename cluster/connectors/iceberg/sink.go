@@ -137,7 +137,7 @@ func (s *sink) openKnown(ctx context.Context) error {
 			if s.router.builtIn && r.Namespace != s.task.Connector { // of an earlier catalog
 				continue
 			}
-			if s.reach.whyLeft(r.name(), []string{p.Topic}, r.Routing) != "" { // to remove it is a remedy, and no loss
+			if s.reach.whyLeft(r.name(), []string{p.Topic}, "") != "" { // it is surely left behind, so to remove it is a remedy, and no loss
 				continue
 			}
 			if _, err := s.target(ctx, r.name()); err != nil {

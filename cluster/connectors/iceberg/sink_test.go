@@ -231,7 +231,9 @@ func TestRouteField(t *testing.T) {
 	delete(w.tables, low)
 	w.start(routes...).expectWarning("was dropped")
 	a = w.start(keyDynamic, "true", keyRouteField, "to")
-	a.expectWarning(`"test.all" may no longer be written`)
+	if all := a.Warnings(); len(all) != 2 || !strings.Contains(all[0], "may no longer be") || !strings.Contains(all[1], "was dropped") {
+		t.Errorf("warnings %q", all)
+	}
 	a.deliver(w.record(0, "", `{"to":"Orders"}`))
 	w.expect("to", "Orders")
 	expectError(t, a.write(w.record(0, "", `{"to":"a/b"}`)), connect.ErrUnfit, "without a slash")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"slices"
 	"strconv"
@@ -98,7 +97,7 @@ func (t *target) checkHistory() *table.Unusable {
 		for _, r := range parseReceipts(text) {
 			switch {
 			case r.name() != t.Name:
-			case m == nil || receiptOf(t.Name, m, r.Sequence, r.Routing) != r:
+			case m == nil || receiptOf(t.Name, m, r.Sequence) != r:
 				return errDropped
 			case t.Ledger.Sequence < r.Sequence:
 				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
@@ -120,7 +119,7 @@ func modeName(upsert bool) string {
 
 func (t *target) noteReceipt(p connect.Partition) {
 	if t.sink.receipts != nil {
-		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence, t.Ledger.Routing))
+		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence))
 	}
 }
 
@@ -304,7 +303,7 @@ func (t *target) rebuildAdvice() string {
 
 // warningID returns the ID of the warning about a subject, and whether the user has yet to accept it.
 func (s *sink) warningID(subject string) (id string, isShown bool) {
-	id = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(subject)))
+	id = iceberg.WarningID(subject)
 	return id, !slices.Contains(s.task.Config.List(keyDismissed), id)
 }
 

@@ -48,6 +48,8 @@ type world struct {
 	// onCommit may fail a commit, before or after it calls apply.
 	onCommit    func(apply func() error) error
 	listFailure error
+	// onRead may delay or fail a load, or a listing, whose name has no table.
+	onRead func(ctx context.Context, name iceberg.Name) error
 }
 
 const (
@@ -75,14 +77,24 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func (w *world) Load(_ context.Context, name iceberg.Name) (*iceberg.Table, error) {
+func (w *world) Load(ctx context.Context, name iceberg.Name) (*iceberg.Table, error) {
+	if w.onRead != nil {
+		if err := w.onRead(ctx, name); err != nil {
+			return nil, err
+		}
+	}
 	if t := w.tables[name]; t != nil {
 		return t, nil
 	}
 	return nil, iceberg.ErrNoTable
 }
 
-func (w *world) Tables(_ context.Context, namespace string) (names []string, _ error) {
+func (w *world) Tables(ctx context.Context, namespace string) (names []string, _ error) {
+	if w.onRead != nil {
+		if err := w.onRead(ctx, iceberg.Name{Namespace: namespace}); err != nil {
+			return nil, err
+		}
+	}
 	for name := range w.tables {
 		if name.Namespace == namespace {
 			names = append(names, name.Table)
