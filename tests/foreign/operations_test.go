@@ -88,9 +88,8 @@ func TestAdminTools(t *testing.T) {
 	k.stop()
 }
 
-// Goal: the ErrDataLoss that franz-go reports on transactional topics, with no record missing, is the client's own: it comes on Apache
-// Kafka too, and KeepControlRecords avoids it, as docs/operate/cluster.md says. Method: on both servers a transaction's record and its
-// marker get different leader epochs, and then the epoch changes again.
+// Goal: franz-go reports no ErrDataLoss on a transactional topic with no record missing, as it did before 1.22.3, also on Apache Kafka.
+// Method: on both servers a transaction's record and its marker get different leader epochs, and then the epoch changes again.
 func TestFalseDataLoss(t *testing.T) {
 	t.Parallel()
 	t.Run("millstream", func(t *testing.T) {
@@ -145,7 +144,7 @@ func falseDataLoss(t *testing.T, address string, restart func()) {
 	read(withLimit(t), keeping, "first")
 	restart()
 	must(kafkaClient(t, address, kgo.DefaultProduceTopic("t")).ProduceSync(withLimit(t), kgo.StringRecord("second")).FirstErr())
-	if a, b := read(withLimit(t), plain, "second"), read(withLimit(t), keeping, "second"); !a || b {
+	if a, b := read(withLimit(t), plain, "second"), read(withLimit(t), keeping, "second"); a || b {
 		t.Errorf("ErrDataLoss with the defaults: %v, with KeepControlRecords: %v", a, b)
 	}
 }
