@@ -50,7 +50,7 @@ func (c *Core) describeRepeats(f *feed, first record.Offset) string {
 	if f.Queue == "" {
 		text += fmt.Sprintf(". Give the source opt_start_seq %d to skip the rest of that range, with all its subjects", sequence(end))
 	}
-	return text
+	return text + ". This report stays for a day, also after that"
 }
 
 // addNotice is notify that keeps a recent notice, which may be the only report of a loss.
