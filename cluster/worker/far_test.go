@@ -134,5 +134,10 @@ func receive(t connect.Task, r connect.Request) ([]connect.Record, error) {
 	case len(r.Body) == 0:
 		return nil, errors.New("no body for " + t.Config["password"])
 	}
-	return []connect.Record{{Topic: t.Config["topic"], Value: data.Text(string(r.Body))}}, nil
+	value := data.Text(string(r.Body))
+	if r.Body[0] == '{' {
+		value.Schema = nil
+		value.Tree, _ = data.ParseJSON(r.Body)
+	}
+	return []connect.Record{{Topic: t.Config["topic"], Value: value}}, nil
 }

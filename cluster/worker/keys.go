@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 // The settings that all connectors have.
@@ -19,7 +20,6 @@ const (
 	keyKeyConverter   = "key.converter"
 	keyValueConverter = "value.converter"
 	keyRegistry       = "schema.registry.url" // after the prefix of a converter
-	keyOptionalFields = "optional.fields"
 	keyTolerance      = "errors.tolerance"
 	keyDeadLetters    = "errors.deadletterqueue.topic.name"
 	keyCreation       = "topic.creation.default."
@@ -47,8 +47,10 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 		{Name: keyKeyConverter, Default: converter(p.KeyConverter), Doc: "the converter for keys in topics"},
 		{Name: keyValueConverter, Default: converter(p.ValueConverter), Doc: "the converter for values in topics"},
 		{Name: "transforms", Type: connect.List, Doc: "the aliases of the transforms, in their order"},
-		{Name: keyOptionalFields, Type: connect.List,
+		{Name: transform.OptionalKey, Type: connect.List,
 			Doc: "fields that transforms name, and that records may lack; the status warns of any other until a record has it"},
+		{Name: transform.UnmaskedKey, Type: connect.List,
+			Doc: "fields whose numbers are no personal data; the status warns of any other number that fits a pattern of MaskPattern"},
 		{Name: "predicates", Type: connect.List, Doc: "the aliases of the predicates that transforms name"},
 		{Name: keyTolerance, Default: "all", Choices: []string{"all", "none"}, Doc: "a bad record is a dead letter (all), or fatal (none)"},
 		{Name: keyDeadLetters, Doc: "where dead letters go, instead of connect-NAME-dead-letter"},

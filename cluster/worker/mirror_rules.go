@@ -14,13 +14,14 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 func (d *defined) isMirror() bool { return d != nil && mirror.IsPlugin(d.Plugin) }
 
 // ofRecords reports whether a common setting is about the way of records through the runner, which those of a mirror do not take.
 func ofRecords(key string) bool {
-	return key == keyTolerance || key == keyDeadLetters || key == keyOptionalFields ||
+	return key == keyTolerance || key == keyDeadLetters || key == transform.OptionalKey || key == transform.UnmaskedKey ||
 		hasAnyPrefix(key, keyKeyConverter, keyValueConverter, "transforms", "predicates", "topic.creation.")
 }
 

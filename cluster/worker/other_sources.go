@@ -33,7 +33,7 @@ type writtenTopics struct {
 func (w *Worker) listWritten(d *defined, s *sourceState) {
 	metadata := w.ports.Port.Table()
 	heard := w.gatherPlaced(metadata, d, connector.Report{Topics: true, Mirror: d.isMirror()})
-	if d.Way == wayWebhook && d.Target != report.Running && d.Config["transforms"] != "" { // a node of 0.3.0 stores no routes
+	if d.Way == wayWebhook && d.Config["transforms"] != "" { // each node has warnings of its own, and one of 0.3.0 stores no routes
 		heard = w.gather([]*defined{d}, true)
 	}
 	s.written, s.unanswered, s.tables = w.storedTopics(metadata, d, s.written), unanswered(metadata, d, heard), nil

@@ -185,7 +185,7 @@ func (w *Worker) limit(s *setup) {
 
 // tooNewProblems refuses the settings that 0.3.0 lacks while a task may move to such a node.
 func (w *Worker) tooNewProblems(c connect.Config) (problems []connect.Problem) {
-	for _, key := range []string{runner.FilteredKey, keyOptionalFields} {
+	for _, key := range []string{runner.FilteredKey, transform.OptionalKey, transform.UnmaskedKey} {
 		if _, isSet := c[key]; isSet && w.upgrading() {
 			const why = "would stop the connector on a node of release 0.3.0: set it once the upgrade is finished"
 			problems = append(problems, connect.Problemf(key, why)...)

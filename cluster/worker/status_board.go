@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,9 +34,10 @@ type taskStatuses struct {
 
 // slot holds the counters of one task on this node, across all its attempts.
 type slot struct {
-	id        uint64 // of its connector
-	progress  runner.Progress
-	receivers sync.Pool // of a webhook
+	id         uint64 // of its connector
+	progress   runner.Progress
+	receivers  sync.Pool // of a webhook
+	transforms runner.WebhookWarnings
 
 	routeRetryMs atomic.Int64 // see routeBackoff
 
@@ -134,7 +136,7 @@ func (b *statusBoard) tasks(now time.Time, d *defined, withTopics bool) map[int]
 	stable := map[int]bool{}
 	for n, s := range b.slots[d.name] {
 		if s.id == d.ID {
-			all[n], stable[n] = s.tell(now, withTopics)
+			all[n], stable[n] = s.tell(now, d.Generation, withTopics)
 		}
 	}
 	if here := b.taskStatuses[d.name]; here.generation == d.Generation {
@@ -171,13 +173,13 @@ func (t nodeTaskState) with(s connector.TaskStatus, stable bool) nodeTaskState {
 func done(s runner.Status) int64 { return s.Out + s.Dead + s.Filtered }
 
 // tell returns the task's status, and whether the running attempt has overcome the errors of earlier attempts.
-func (s *slot) tell(now time.Time, withTopics bool) (t nodeTaskState, stable bool) {
+func (s *slot) tell(now time.Time, generation uint64, withTopics bool) (t nodeTaskState, stable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.progress.Status()
 	t.TaskState = report.TaskState{Reason: s.held, Records: p.Out, DeadLetters: p.Dead, LastRecord: p.LastRecord, Figures: p.Figures}
-	t.Degraded, t.Warnings, t.Snapshot = p.Degraded.AsOf(now), p.Warnings, p.Snapshot
-	t.Degraded.Warnings = int64(len(p.Warnings))
+	t.Degraded, t.Warnings, t.Snapshot = p.Degraded.AsOf(now), slices.Concat(p.Warnings, s.transforms.Shown(generation)), p.Snapshot
+	t.Degraded.Warnings = int64(len(t.Warnings))
 	t.Opening = !s.began.IsZero() && !p.Opened
 	if p.LastDead != "" {
 		t.LastError = "dead letter: " + p.LastDead

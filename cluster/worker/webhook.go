@@ -24,6 +24,7 @@ type receiver struct {
 	*aclCheck
 	generation uint64
 	made       time.Time
+	isWatched  bool // its chain reports to the slot
 	routed     func(ctx context.Context, from, to string) error
 }
 
@@ -78,6 +79,13 @@ func (w *Worker) deliver(ctx context.Context, p *receiver, slot *slot, r connect
 	case err != nil:
 		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
 	}
+	if attempt.Transform != nil {
+		if !p.isWatched {
+			slot.transforms.Watch(attempt, p.generation)
+			p.isWatched = true
+		}
+		defer slot.transforms.Note()
+	}
 	if err = p.needKnown(); err == nil {
 		err = runner.Deliver(ctx, attempt, records)
 	}
@@ -99,7 +107,7 @@ func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report
 	for _, m := range slices.Sorted(maps.Keys(heard)) {
 		t := heard[m][d.name][0]
 		sum.Records, sum.DeadLetters, sum.Rate = sum.Records+t.Records, sum.DeadLetters+t.DeadLetters, sum.Rate+t.Rate
-		sum.Degraded = sum.Degraded.Plus(t.Degraded)
+		sum.Degraded, sum.Warnings = sum.Degraded.Plus(t.Degraded), append(sum.Warnings, t.Warnings...)
 		sum.LastError = cmp.Or(sum.LastError, t.LastError)
 		if t.LastRecord.After(sum.LastRecord) {
 			sum.LastRecord = t.LastRecord
@@ -111,12 +119,14 @@ func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report
 	if _, linked := w.plugin(d.Plugin); linked && d.Target == report.Running {
 		p := w.newACLCheck(d.owner, nil)
 		if s := p.prepare(d); len(s.problems) == 0 {
-			sum.Warnings = lossWarnings(w.ports.Port.Table(), s.writes, s.step() != nil)
-			sum.Degraded.Warnings = int64(len(sum.Warnings))
+			sum.Warnings = append(sum.Warnings, lossWarnings(w.ports.Port.Table(), s.writes, s.step() != nil)...)
 			if err := p.needKnown(); err != nil {
 				sum.State, sum.Reason = report.Paused, heldFor(err)
 			}
 		}
 	}
+	slices.Sort(sum.Warnings)
+	sum.Warnings = slices.Compact(sum.Warnings)
+	sum.Degraded.Warnings = int64(len(sum.Warnings))
 	return sum
 }

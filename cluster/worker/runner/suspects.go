@@ -86,7 +86,7 @@ func (s suspects) together(raw []fetched) int {
 
 // writePlugin calls Write, and notes an error that blames no record.
 func (k *sink) writePlugin(records []connect.Record, raw []fetched) error {
-	k.stepWarnings.recent(k.taskEnv, k.keepIncident) // so that they are stored before their records
+	k.stepWarnings.note(k.taskEnv, k.keepIncident) // so that they are stored before their records
 	err := k.plugin.Write(k.calls, records)
 	if _, early := errors.AsType[connect.Early](err); early {
 		k.Progress.suspects.Store(new(k.Progress.loadSuspects().without(raw)))

@@ -24,9 +24,15 @@ const FilteredKey = "filtered.changes"
 // stepWarnings has when the steps last gave each warning, in Unix seconds.
 type stepWarnings map[string]int64
 
-// recent adds the new warnings of the chain, which keep stores for later attempts, and returns those that still hold.
+// recent notes the new warnings of the chain, and returns those that still hold.
 func (w stepWarnings) recent(s *taskEnv, keep func(subject, warning string)) []string {
-	maps.DeleteFunc(w, func(_ string, at int64) bool { return !s.isRecent(at) })
+	w.note(s, keep)
+	return append(slices.Sorted(maps.Keys(w)), s.Chain.UnknownFields()...)
+}
+
+// note adds the new warnings of the chain, which keep stores for later attempts.
+func (w stepWarnings) note(s *taskEnv, keep func(subject, warning string)) {
+	w.expire(s)
 	for _, text := range s.Chain.TakeWarnings() {
 		text += ". This warning ends an hour after the last such record; what was written stays until it is copied again"
 		hasRoom := len(w) < maxStepWarnings || w[text] != 0
@@ -35,7 +41,10 @@ func (w stepWarnings) recent(s *taskEnv, keep func(subject, warning string)) []s
 			keep(text, text)
 		}
 	}
-	return append(slices.Sorted(maps.Keys(w)), s.Chain.UnknownFields()...)
+}
+
+func (w stepWarnings) expire(s *taskEnv) {
+	maps.DeleteFunc(w, func(_ string, at int64) bool { return !s.isRecent(at) })
 }
 
 // transformWarnings goes to the status, and to those who read the source's tables.

@@ -17,6 +17,15 @@ const maxAliases = 256
 // maxWarnings bounds the warnings that wait for TakeWarnings.
 const maxWarnings = 100
 
+// The settings that accept warnings. They are not below transforms.ALIAS, since sources and sinks take any change there for a change of
+// their rows.
+const (
+	// OptionalKey lists the fields that transforms name, and that no record needs to have.
+	OptionalKey = "optional.fields"
+	// UnmaskedKey lists the fields whose numbers may fit a pattern of MaskPattern.
+	UnmaskedKey = "unmasked.fields"
+)
+
 // Chain is the ordered list of a connector's single message transforms (SMTs). It is used by one goroutine at a time. A nil Chain
 // is empty.
 type Chain struct {
@@ -39,6 +48,7 @@ type link struct {
 	mentions    []mention // of Expr
 	named       []namedField
 	wanted      []*wantedField
+	had         map[fieldInTopic]bool
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -47,16 +57,20 @@ type link struct {
 	isExpr, routes bool                              // routes: an expression chooses the topic
 }
 
-// NewChain reads the settings transforms, transforms.*, predicates, predicates.* and optional.fields. kinds lists the types that
-// transforms.ALIAS.type may name, such as BuiltIn. Problems have fully qualified keys; if there are any, the Chain is nil.
+// NewChain reads the settings transforms, transforms.*, predicates, predicates.*, OptionalKey and UnmaskedKey. kinds lists the types
+// that transforms.ALIAS.type may name, such as BuiltIn. Problems have fully qualified keys; if there are any, the Chain is nil.
 func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Problem) {
 	tests, problems := newTests(c)
 	names, more := aliases(c, "transforms")
 	problems = append(problems, more...)
-	chain, optional := &Chain{warnings: map[string]bool{}}, c.List(optionalKey)
+	chain, optional := &Chain{warnings: map[string]bool{}}, c.List(OptionalKey)
 	for _, alias := range names {
 		prefix := "transforms." + alias + "."
-		l, more := newLink(c.Below(prefix), kinds, tests)
+		own := c.Below(prefix)
+		if c[UnmaskedKey] != "" {
+			own[UnmaskedKey] = c[UnmaskedKey]
+		}
+		l, more := newLink(own, kinds, tests)
 		l.alias, l.warn = alias, func(warning string) { chain.warn("transform " + alias + ": " + warning) }
 		l.wanted = slices.DeleteFunc(l.wanted, func(f *wantedField) bool { return slices.Contains(optional, f.name) })
 		chain.links = append(chain.links, l)
@@ -81,7 +95,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		if l.when != nil && l.when(r) == l.negate {
 			continue
 		}
-		l.noteFields(r)
+		l.noteFields(r, &before)
 		key, value, was := r.Key, r.Value, r.Value
 		r.Warn = l.warn
 		if l.masked != nil && len(columns.traces) > 0 {
@@ -126,6 +140,18 @@ func (c *Chain) warn(warning string) {
 	if len(c.warnings) < maxWarnings {
 		c.warnings[warning] = true
 	}
+}
+
+// ReportTo makes the records of c count for the TakeWarnings and UnknownFields of another chain, and reports whether that has the same
+// aliases; if not, it does nothing. So goroutines with a chain each can have one set of warnings. Call it before Apply.
+func (c *Chain) ReportTo(other *Chain) bool {
+	if !slices.EqualFunc(c.links, other.links, func(a, b link) bool { return a.alias == b.alias }) {
+		return false
+	}
+	for i := range c.links {
+		c.links[i].warn, c.links[i].wanted = other.links[i].warn, other.links[i].wanted
+	}
+	return true
 }
 
 // TakeWarnings returns what steps have reported to connect.Record.Warn since the last call. Any goroutine may call it.
@@ -203,7 +229,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 			l.masked = side
 		}
 		l.role, l.named = maskRoleOf(kind.Name, c), namedFieldsOf(kind.Name, c, l.assignments)
-		l.wanted = wantedFieldsOf(kind.Name, c)
+		l.wanted, l.had = wantedFieldsOf(kind.Name, c), map[fieldInTopic]bool{}
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 		l.dropsByName = kind.Name == unwrap.Name && !dropsDeletionsUnasked(c) || kind.Name == eventRouter.Name
 		if l.isExpr {

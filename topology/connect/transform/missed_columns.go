@@ -154,7 +154,7 @@ func (m *missedColumn) hasPassed(result data.Value, links []link) bool {
 // end warns if the chain has dropped a column that it should keep, or has left another one unchanged.
 func (m *missedColumn) end(result data.Value, links []link) {
 	if m.named.use == keepsField || m.hasPassed(result, links) {
-		m.by.warn(fmt.Sprintf("it names %.100q, and so has missed the field %.100q: run Unwrap first, and name the column exactly. Without "+
+		m.by.warn(fmt.Sprintf("it names %.100q, and so has missed the field %.100q: name the column exactly, with its case. Before "+
 			"Unwrap, a captured column is before.NAME and after.NAME, and a sink also needs op and source",
 			m.named.name, strings.Join(m.path, ".")))
 	}

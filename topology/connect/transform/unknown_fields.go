@@ -7,12 +7,12 @@ package transform
 //	records so far                   the name "email"
 //	none, or only tombstones         is undecided
 //	{"id":1}                         is unknown, which is a warning
-//	{"id":1}, {"id":2,"email":null}  is known for good, and costs nothing more
+//	{"id":1}, {"id":2,"email":null}  is known
+//
+// All rows of a captured table have the same columns. If one lacks a name that an earlier one had, the column was renamed or dropped.
 
 import (
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -21,10 +21,6 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
-
-// optionalKey lists the names that need no record. It is not below transforms.ALIAS, since sources and sinks take any change of those
-// settings for a change of the rows.
-const optionalKey = "optional.fields"
 
 // The states of a wantedField.
 const (
@@ -39,6 +35,15 @@ type wantedField struct {
 	inKey bool
 	state atomic.Int32
 }
+
+// fieldInTopic says that a record of a topic has had a field.
+type fieldInTopic struct {
+	field *wantedField
+	topic string
+}
+
+// maxFieldsInTopics bounds link.had.
+const maxFieldsInTopics = 50_000
 
 // wantedFieldsOf takes settings that have passed the transform's New.
 func wantedFieldsOf(kind string, c connect.Config) (all []*wantedField) {
@@ -79,56 +84,46 @@ func firstOfPairs(entries []string) (names []string) {
 	return names
 }
 
-var (
-	// pathOrText matches a quoted text, or a path such as value.a?.b or key['a'], and the parenthesis after it if it ends in a method.
-	pathOrText = regexp.MustCompile(`'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|` + "`[^`]*`|" +
-		`(?:^|[^.\pL\w'"` + "`" + `])(value|key)((?:\??\.[\pL\w]+|(?:\?\.)?\[\s*(?:'[^'\\]*'|"[^"\\]*")\s*\])+)(\()?`)
-	// allowsForNil matches an expression that is written for fields that may be missing, or that has variables of its own.
-	allowsForNil = regexp.MustCompile(`\?\?|\bnil\b|\blet\s+(value|key)\b`)
-)
-
-// fieldsInExpressions takes the settings of Expr, which reads a missing field as nil.
-func fieldsInExpressions(c connect.Config) (all []*wantedField) {
-	for _, key := range slices.Sorted(maps.Keys(c)) {
-		if !isExpression(key) || allowsForNil.MatchString(c[key]) {
-			continue
-		}
-		for _, match := range pathOrText.FindAllStringSubmatch(c[key], -1) {
-			var path []string
-			for _, step := range fieldOrText.FindAllStringSubmatch(match[2], -1) {
-				path = append(path, step[1]+step[2])
-			}
-			if endsInMethod := match[3] != ""; endsInMethod {
-				path = path[:len(path)-1]
-			}
-			if len(path) > 0 {
-				all = append(all, &wantedField{Field: &Field{name: strings.Join(path, "."), path: path}, inKey: match[1] == "key"})
-			}
-		}
-	}
-	return all
-}
-
-// noteFields takes a record before the step of l.
-func (l *link) noteFields(r *connect.Record) {
+// noteFields takes a record before the step of l, and as it entered the chain.
+func (l *link) noteFields(r, entered *connect.Record) {
 	for _, f := range l.wanted {
-		was, v := f.state.Load(), r.Value
-		if was == fieldKnown {
-			continue
-		}
+		v := r.Value
 		if f.inKey {
 			v = r.Key
 		}
-		if is := f.stateIn(v); is > was {
-			f.state.Store(is)
+		in := fieldInTopic{f, entered.Topic}
+		switch f.stateIn(v) {
+		case fieldKnown:
+			if !l.had[in] && len(l.had) < maxFieldsInTopics {
+				l.had[in] = true
+			}
+			if f.state.Load() != fieldKnown {
+				f.state.Store(fieldKnown)
+			}
+		case fieldUnknown:
+			f.state.CompareAndSwap(fieldUndecided, fieldUnknown) // another chain may share f
+			if l.had[in] && isColumn(f.in(v)) && hasAllColumns(entered) {
+				l.warn(fmt.Sprintf("the rows of topic %.249s no longer have the column %.100q, so the transform passes it over or takes it for "+
+					"null: if it was renamed, correct the name before any snapshot; if it was dropped, remove the name", in.topic, f.name))
+			}
 		}
 	}
+}
+
+// hasAllColumns reports whether a record is a captured row, other than a deleted one, which may have only its key.
+func hasAllColumns(r *connect.Record) bool {
+	_, isDeleted := change.Row(r.Value)
+	mark, _ := r.Value.Field("__deleted")
+	return isCapturedChange(r) && !isDeleted && mark.Tree != "true"
 }
 
 // stateIn takes a column in one row of an envelope for one of both rows, since the old row is often missing, or has only its key.
 func (f *wantedField) stateIn(v data.Value) int32 {
 	path := f.in(v)
-	if c, isEnvelope := change.Of(v); isEnvelope && (path[0] == beforeRow || path[0] == afterRow) {
+	if path[0] != beforeRow && path[0] != afterRow {
+		return stateOfPath(v, path)
+	}
+	if c, isEnvelope := change.Of(v); isEnvelope {
 		old := stateOfPath(c.Before, path[1:])
 		if old == fieldUnknown {
 			old = fieldUndecided
@@ -178,8 +173,9 @@ func (c *Chain) UnknownFields() (warnings []string) {
 		}
 		if len(names) > 0 {
 			warnings = append(warnings, fmt.Sprintf("transform %s: no record since the task started has had a field %s, so the transform has "+
-				"passed it over or taken it for null. If the name is wrong, correct it, and copy the records again. If only some records have "+
-				"the field, add its name to the connector's setting %s", c.links[i].alias, strings.Join(names, " or "), optionalKey))
+				"passed it over or taken it for null. If the name is wrong, correct it, and copy the records again; a path does not enter an "+
+				"array. If only some records have the field, add its name to the connector's setting %s",
+				c.links[i].alias, strings.Join(names, " or "), OptionalKey))
 		}
 	}
 	return warnings

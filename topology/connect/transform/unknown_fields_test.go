@@ -35,7 +35,7 @@ func TestMisspelledFields(t *testing.T) {
 		"ReplaceField ; include=NAME", "ReplaceField ; blacklist=NAME", "ReplaceField ; whitelist=NAME", "ReplaceField ; renames=NAME:time",
 		"TimestampConverter ; field=NAME ; target.type=timestamp", "ExtractField ; field=NAME", "ValueToKey ; fields=NAME",
 		"HeaderFrom ; fields=NAME ; headers=h ; operation=copy", "Expr ; filter=value.NAME != 1", "Expr ; set.x=[value?.NAME]",
-		"Expr ; set.x=value['NAME']", "Expr ; topic=value.id==1&&value.NAME==1 ? 'a' : 'b'",
+		"Expr ; set.x=value['NAME']", "Expr ; topic=value.id==1&&value.NAME==1 ? 'a' : nil",
 	} {
 		for name, want := range map[string]string{"at": "", "ta": `"ta"`} {
 			if got := unknownAfter(t, settingsOf(strings.ReplaceAll(line, "NAME", name)), row); got != want {
@@ -70,12 +70,39 @@ func TestUnknownFields(t *testing.T) {
 		{"Expr ; set.x=key.di", `{"di":1}`, `"di" in its key`},
 		{"Expr ; set.x=value.em ?? ''", `{"id":1}`, ""},
 		{"Expr ; filter=value.em != nil", `{"id":1}`, ""},
+		{"Expr ; filter='em' in value && value.em > 1", `{"id":1}`, ""},
+		{`Expr ; set.x=value["it's"]`, `{"it's":1}`, ""},
+		{"Expr ; filter=value.id != nil && value.me == 1", `{"id":1}`, `"me"`},
+		{"Expr ; filter=nil != value.a && value.a.b == 1", `{"id":1}`, ""},
 		{"Expr ; set.x='see value.em'", `{"id":1}`, ""},
 		{"Expr ; set.x=map(value.list, .value.em)", `{"list":[]}`, ""},
 		{"Expr ; set.x=value.value.em", `{"value":{"em":1}}`, ""},
 	} {
 		if got := unknownAfter(t, settingsOf(c.line), strings.Fields(c.values)...); got != c.want {
 			t.Errorf("%s after %s: %s, want %s", c.line, c.values, got, c.want)
+		}
+	}
+}
+
+// Goal: a masked column that is renamed is a warning. Method: a row with the column, and then another record. The controls are rows of
+// another table, deletions, and records that are not captured.
+func TestRenamedColumn(t *testing.T) {
+	const first, renamed = `{"after":{"id":1,"em":"a"},"op":"c"}`, `{"after":{"id":2,"mail":"b"},"op":"c"}`
+	for _, c := range []struct {
+		line, topic, next string
+		warns             bool
+	}{
+		{"MaskField ; fields=before.em,after.em", "t", renamed, true},
+		{"Unwrap || MaskField ; fields=em", "t", renamed, true},
+		{"Unwrap || MaskField ; fields=em", "other", renamed, false},
+		{"Unwrap || MaskField ; fields=em", "t", `{"id":2}`, false},
+		{"Unwrap ; delete.tombstone.handling.mode=rewrite || MaskField ; fields=em", "t", `{"before":{"id":1},"op":"d"}`, false},
+	} {
+		chain := chainOf(t, c.line)
+		applied(chain, parsed(t, first))
+		_, err := chain.Apply(&connect.Record{Topic: c.topic, Value: parsed(t, c.next)})
+		if got := strings.Join(chain.TakeWarnings(), "\n"); strings.Contains(got, "no longer have the column") != c.warns || err != nil {
+			t.Errorf("%+v: %q, %v", c, got, err)
 		}
 	}
 }

@@ -5,6 +5,7 @@ package transform
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +16,9 @@ import (
 
 // smallestCard has 13 digits.
 const smallestCard = 2e12
+
+// castFloat matches a large float as Cast writes it, in which no pattern would find its digits.
+var castFloat = regexp.MustCompile(`^\d\.\d{1,17}E\d\d?$`)
 
 // warnOfUnmasked takes a whole key or value. Beside its rows, an envelope has only positions and times.
 func (m *masking) warnOfUnmasked(v data.Value) {
@@ -45,10 +49,10 @@ func (m *masking) warnOfUnmaskedIn(v data.Value, name string) {
 			m.warnOfUnmaskedIn(v.Element(entry.Value), name)
 		}
 	default:
-		if digits := m.digitsOf(v); digits != "" && m.matchesNumber(digits) {
-			m.warn(subjectOf(name) + " has a number that fits a pattern, but MaskPattern masks only text, so it has passed unmasked: if it is " +
-				"personal data, make it a string with an earlier Cast, or drop it with an earlier ReplaceField; otherwise list only the other " +
-				"fields in fields")
+		if digits := m.digitsOf(v); digits != "" && !slices.Contains(m.unmasked, name) && m.matchesNumber(digits) {
+			m.warn(subjectOf(name) + " has a number that fits a pattern, but MaskPattern masks only text, so it has passed unmasked. If it is " +
+				"personal data, hide it with an earlier MaskField; or Cast it to string, a float first to int64, and name it in fields, which " +
+				"changes the type of the target's column. Otherwise add its name to the connector's setting " + UnmaskedKey)
 		}
 	}
 }
@@ -72,6 +76,11 @@ func (m *masking) digitsOf(v data.Value) string {
 	case float64:
 		if m.hasRegex || tree >= smallestCard && tree == math.Trunc(tree) {
 			text = strconv.FormatFloat(tree, 'f', -1, 64)
+		}
+	case string:
+		if len(tree) > 2 && tree[1] == '.' && castFloat.MatchString(tree) && !m.everything {
+			number, _ := strconv.ParseFloat(tree, 64) // the pattern leaves no error
+			text = strconv.FormatFloat(number, 'f', -1, 64)
 		}
 	case data.Decimal:
 		text = textOf(tree)

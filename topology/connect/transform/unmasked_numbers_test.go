@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 func warnsOfNumber(t *testing.T, line string, v data.Value) bool {
@@ -31,6 +32,9 @@ func TestUnmaskedNumbers(t *testing.T) {
 		{"MaskPattern", `{"n":4.111111111111111e15}`, true},
 		{"MaskPattern", `{"op":"c","after":` + card + `}`, true},
 		{"MaskPattern", `{"op":"d","before":` + card + `}`, true},
+		{"Cast ; spec=n:string || MaskPattern ; fields=n", `{"n":4111111111111111.0}`, true},
+		{"Cast ; spec=n:int64 || Cast ; spec=n:string || MaskPattern ; fields=n", `{"n":4111111111111111.0}`, false},
+		{"MaskField ; fields=n || MaskPattern", `{"n":[4111111111111111]}`, false},
 		{`MaskPattern ; regex=\d{9}`, `{"n":123456789}`, true},
 		{`MaskPattern ; regex=\d{4} ; fields=n`, `{"n":123456789}`, true},
 		{`MaskPattern ; regex=.+ ; fields=n`, `{"n":-1.5}`, true},
@@ -45,6 +49,17 @@ func TestUnmaskedNumbers(t *testing.T) {
 		if got := warnsOfNumber(t, c.line, parsed(t, c.value)); got != c.warns {
 			t.Errorf("%s of %s: warns is %v", c.line, c.value, got)
 		}
+	}
+}
+
+// Goal: unmasked.fields accepts only the fields that it lists.
+func TestAcceptedNumbers(t *testing.T) {
+	settings := settingsOf("MaskPattern")
+	settings[transform.UnmaskedKey] = "id"
+	chain, _ := transform.NewChain(settings, transform.BuiltIn())
+	applied(chain, parsed(t, `{"id":4111111111111111,"card":4111111111111111}`))
+	if got := chain.TakeWarnings(); len(got) != 1 || !strings.Contains(got[0], `field "card"`) {
+		t.Errorf("%q", got)
 	}
 }
 
