@@ -134,3 +134,26 @@ func TestStatusDoesNotPrepareIcebergSink(t *testing.T) {
 		w.equal(validations.Load()-before, "1") // for the warnings of its sources, as of every sink
 	})
 }
+
+// Goal: a table that the sink writes again warns of the records in between, also without a later one, and after restarts.
+func TestTableWithGap(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		const gap = `"lake.t1" lacks the records of topic u between offsets 1 and 1 of partition `
+		w.produce("u", `{"n":1}`)
+		w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics=u iceberg.tables=t1,t2", 1))
+		w.hasRows("lake", "t1", 1)
+		w.ok(w.patch("lake", "iceberg.tables", "t2"))
+		w.warnsOnce("lake", "it lacks the records that the sink has passed meanwhile")
+		w.produce("u", `{"n":2}`)
+		w.hasRows("lake", "t2", 2)
+		w.ok(w.patch("lake", "iceberg.tables", "t1,t2"))
+		w.has(w.warnsOnce("lake", gap), "iceberg rm lake.t1 ", "iceberg rm lake.t2 ")
+		w.start()
+		w.warnsOnce("lake", gap)
+		w.produce("u", `{"n":3}`)
+		w.hasRows("lake", "t1", 2)
+		w.hasRows("lake", "t2", 3)
+		w.start()
+		w.warnsOnce("lake", gap)
+	})
+}

@@ -234,7 +234,7 @@ func TestTableThatBeginsLate(t *testing.T) {
 				w.whileStopped("lake", func() { w.ok(w.patch("lake", "iceberg.tables", "lake.q")) })
 				w.sql("INSERT INTO p VALUES (2, 2)")
 				w.hasRows("lake", "q", 1)
-				w.warns("lake", "lacks their rows")
+				w.warns("lake", "lacks the records of topic p between offsets 0 and 0")
 			})
 		})
 	}

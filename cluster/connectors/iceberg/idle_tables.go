@@ -90,7 +90,7 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
 		return nil
 	}
 	ledger, err := table.OwnLedger(ctx, &s.env, name)
-	if err == nil && (s.isNotable(ledger) || s.hasFormerTopics(name, ledger)) {
+	if err == nil && (s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger)) {
 		_, err = s.target(ctx, name)
 	}
 	if errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign) {

@@ -207,9 +207,9 @@ func (s *sink) firstCandidates() (all []candidate) {
 	return all
 }
 
-// isWritten reports whether the settings alone show that a topic leads to a table.
+// isWritten reports whether the settings alone show that all records of a topic go to a table.
 func (s *sink) isWritten(c candidate) bool {
-	return c.isExternal == s.env.External && s.reach.tables[c.name] != nil
+	return c.isExternal == s.env.External && s.reach.tables[c.name] != nil && s.router.field == nil
 }
 
 // list adds the tables of a namespace to the queue, also some before an error.

@@ -330,7 +330,11 @@ func TestAcceptanceOfManyTables(t *testing.T) {
 	write("a", 22)
 	a = a.restart(byField("b")...)
 	accepted := a.acceptance()
-	restart := func(field string) { a = a.restart(append(byField(field), accepted...)...) }
+	restart := func(field string) { // also accepts the gaps that the changes leave
+		a = a.restart(append(byField(field), accepted...)...)
+		accepted[1] += a.gapIDs()
+		a = a.restart(append(byField(field), accepted...)...)
+	}
 	for tables := range 3 {
 		restart("b")
 		write("b", tables)

@@ -28,6 +28,7 @@ const (
 	keyOfTable     = "iceberg.table."
 	keyInterval    = "iceberg.control.commit.interval-ms"
 	keyCatalog     = "iceberg.catalog.uri"
+	keyWarehouse   = "iceberg.catalog.warehouse"
 )
 
 const (

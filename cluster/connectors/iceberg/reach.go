@@ -6,13 +6,12 @@ package iceberg
 //	iceberg.tables, and RegexRouter               no topic of the sink leads to its name
 //	another router, a predicate, a dynamic field  iceberg.tables cannot give its name, or the sink reads none of its topics, or
 //	                                              other routers have chosen it for its last record
+//	one of those, and a route-regex               as above, or another field or regex has chosen it for its last record
 //
 // So a table that is only idle is never left behind, and a change of a transform that chooses no topic leaves none.
 
 import (
-	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"regexp"
 	"slices"
@@ -26,6 +25,7 @@ import (
 // reach describes the tables of a whole connector, not only those of one task.
 type reach struct {
 	router  *router
+	catalog []string         // the settings that choose it
 	formats []*regexp.Regexp // for the full names that each of router.tables gives; none if a field names the table
 	routers []any            // the settings that choose a record's topic, or the field that names its table
 	renamer *transform.Chain // nil unless a topic's name decides its tables
@@ -35,7 +35,7 @@ type reach struct {
 }
 
 func newReach(c connect.Config, r *router) *reach {
-	h, kinds := &reach{router: r}, transform.BuiltIn()
+	h, kinds := &reach{router: r, catalog: []string{c[keyCatalog], c[keyWarehouse]}}, transform.BuiltIn()
 	isByName, renames := !c.Bool(keyDynamic), connect.Config{}
 	if isByName {
 		for _, format := range r.tables {
@@ -126,10 +126,30 @@ func (h *reach) formatsOf(name iceberg.Name) (all []string) {
 	return all
 }
 
+// choice returns the settings that choose the records for an element of iceberg.tables, or nil if it gets all.
+func (h *reach) choice(i int) []string {
+	if h.router.patterns == nil {
+		return nil
+	}
+	return []string{strings.Join(h.router.field, "."), h.router.patterns[i].String()}
+}
+
 // routing identifies the settings that lead records to a table. The table stores it.
 func (h *reach) routing(name iceberg.Name) string {
-	text, _ := json.Marshal([]any{h.routers, slices.Sorted(slices.Values(h.formatsOf(name)))}) // these types cannot fail
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(text))
+	formats := h.formatsOf(name)
+	if h.router.patterns == nil {
+		return fmt.Sprintf("%08x", digest(h.routers, slices.Sorted(slices.Values(formats))))
+	}
+	var choices []string
+	for i, p := range h.formats {
+		if p.MatchString(name.String()) {
+			choices = append(choices, fmt.Sprintf("%q", h.choice(i)))
+		}
+	}
+	if slices.Sort(choices); h.renamer != nil || slices.Contains(formats, name.String()) { // the settings name it, whatever the routers are
+		return fmt.Sprintf("%08x", digest(choices))
+	}
+	return fmt.Sprintf("%08x", digest(choices, h.routers, slices.Sorted(slices.Values(formats))))
 }
 
 func (h *reach) reads(topic string) bool {
@@ -145,12 +165,12 @@ func (h *reach) leads(topic string, name iceberg.Name) bool {
 // whyLeft returns "" if the settings can still write a table, which has got records of some topics, the last ones under a routing.
 func (h *reach) whyLeft(name iceberg.Name, topics []string, routing string) string {
 	formats := h.formatsOf(name)
-	switch {
-	case h.tables[name] != nil || slices.Contains(formats, name.String()):
+	switch isNamed := h.tables[name] != nil || slices.Contains(formats, name.String()); {
+	case isNamed && h.router.field == nil:
 		return ""
-	case !slices.ContainsFunc(topics, h.reads):
+	case !isNamed && !slices.ContainsFunc(topics, h.reads):
 		return iceberg.WhyUnread(topics)
-	case h.renamer != nil || h.formats != nil && formats == nil:
+	case !isNamed && (h.renamer != nil || h.formats != nil && formats == nil):
 		return "is no longer written, because " + keyTables + " or the transforms now lead to other tables"
 	case routing != "" && routing != h.routing(name):
 		return iceberg.WhyUncertain

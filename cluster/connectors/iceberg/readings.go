@@ -26,7 +26,9 @@ import (
 func offsetKey(p connect.Partition) string { return p.Topic + "/" + strconv.Itoa(int(p.Number)) }
 
 func (t *target) offsetOf(at *progress) table.Offset {
-	return table.Offset{TopicID: at.topic.ID, Reading: t.sink.readings[at.partition], Next: int64(at.next), Former: int64(at.former)}
+	return table.Offset{
+		TopicID: at.topic.ID, Reading: t.sink.readings[at.partition], Next: int64(at.next), Former: int64(at.former), Routes: t.storedRoutes(at),
+	}
 }
 
 // resume converts the stored offsets to the present readings. The next commit stores them together with their warnings.
@@ -103,13 +105,18 @@ func (s *sink) routedTopics() map[string]bool {
 	return routed
 }
 
+// subjectLate is stored, with a topic's name after it.
+const subjectLate = "late "
+
 // warnOfLateStart is for a table that gets its first rows of a topic. The offsets may be a mirror's, a tool's, or those of another table.
-// If records choose their tables, a new one is usual for a sink that has written others.
-func (t *target) warnOfLateStart(r *connect.Record) {
-	topic := r.Place.Topic
-	isChosen := t.sink.router.field != nil || r.Topic != topic
-	if isUsual := isChosen && t.sink.routed[topic]; t.sink.passed[topic] && !isUsual {
-		t.Ledger.Warn("late "+topic, fmt.Sprintf("was begun after the sink's offsets had passed records of topic %s, and lacks their rows, "+
-			"if they had any: %s", topic, rebuildWords))
+// If records choose their tables, a new one is usual for a sink that has written others; checkRoute warns if its route is newer.
+func (t *target) warnOfLateStart(from *topic) {
+	r, _ := from.routeTo(t.Name) // a record has taken it
+	if t.Ledger.Warnings[t.gapSubject(from)] != "" {
+		return
+	}
+	if isUsual := !r.isTotal && t.sink.routed[from.name]; t.sink.passed[from.name] && !isUsual {
+		t.Ledger.Warn(subjectLate+from.name, fmt.Sprintf("was begun after the sink's offsets had passed records of topic %s, and lacks their "+
+			"rows, if they had any: %s", from.name, rebuildWords))
 	}
 }

@@ -2,16 +2,19 @@ package iceberg
 
 // The sink's own offsets pass a record once a table has it. If that table is then dropped while no task runs, or its catalog is restored,
 // the table's offsets go with it, and a new table would lack the earlier records. So each partition's committed offset has a receipt of
-// the latest commits that had its records.
+// the latest commits that had its records. The same text has the partition's passage; see routes.go.
 
 import (
+	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
 	"hash/crc32"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // receipt is stored.
@@ -28,20 +31,70 @@ func receiptOf(name iceberg.Name, m *iceberg.Metadata, sequence int64) receipt {
 
 func (r receipt) name() iceberg.Name { return iceberg.Name{Namespace: r.Namespace, Table: r.Table} }
 
+// splitReceipt returns the JSON of the receipts, and the passage that follows it after a line break.
+func splitReceipt(text string) (receipts, passage []byte) {
+	decoded, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil {
+		return nil, nil
+	}
+	receipts, passage, _ = bytes.Cut(decoded, []byte{'\n'})
+	return receipts, passage
+}
+
 func parseReceipts(text string) (all []receipt) {
-	if decoded, err := base64.RawURLEncoding.DecodeString(text); err != nil || json.Unmarshal(decoded, &all) != nil {
+	if encoded, _ := splitReceipt(text); json.Unmarshal(encoded, &all) != nil {
 		return nil
 	}
 	return all
 }
 
-// withReceipt puts a receipt first, and drops the oldest ones that have no room.
+// parsePassage reads varints: the end, and for each span its route, its start, and how far before the end it ends.
+func parsePassage(text string) (p passage) {
+	_, rest := splitReceipt(text)
+	var numbers []int64
+	for n, size := binary.Varint(rest); size > 0 && n >= 0; n, size = binary.Varint(rest) {
+		numbers, rest = append(numbers, n), rest[size:]
+	}
+	if numbers == nil {
+		return p
+	}
+	p.end = record.Offset(numbers[0])
+	for n := numbers[1:]; len(n) >= 3; n = n[3:] {
+		p.spans = append(p.spans, span{uint32(n[0]), record.Offset(n[1]), max(p.end-record.Offset(n[2]), 0)})
+	}
+	return p
+}
+
+func (p passage) appendTo(dst []byte) []byte {
+	if p.end == 0 {
+		return dst
+	}
+	dst = binary.AppendVarint(append(dst, '\n'), int64(p.end))
+	for _, s := range p.spans {
+		for _, n := range []int64{int64(s.route), int64(s.from), int64(p.end - s.to)} {
+			dst = binary.AppendVarint(dst, n)
+		}
+	}
+	return dst
+}
+
+// withReceipt puts a receipt first.
 func withReceipt(text string, r receipt) string {
-	all := slices.Insert(slices.DeleteFunc(parseReceipts(text), func(other receipt) bool { return other.name() == r.name() }), 0, r)
-	for ; ; all = all[:len(all)-1] {
+	others := slices.DeleteFunc(parseReceipts(text), func(other receipt) bool { return other.name() == r.name() })
+	return receiptText(slices.Insert(others, 0, r), parsePassage(text))
+}
+
+// receiptText drops what has no room: the older receipts, and then the last spans, whose loss can only add warnings.
+func receiptText(all []receipt, p passage) string {
+	for {
 		encoded, _ := json.Marshal(all) // these types cannot fail
-		if text = base64.RawURLEncoding.EncodeToString(encoded); len(text) <= history.MaxReceiptBytes {
+		switch text := base64.RawURLEncoding.EncodeToString(p.appendTo(encoded)); {
+		case len(text) <= history.MaxReceiptBytes:
 			return text
+		case len(all) > 1 || len(p.spans) == 0:
+			all = all[:len(all)-1]
+		default:
+			p.spans = p.spans[:len(p.spans)-1]
 		}
 	}
 }

@@ -41,8 +41,8 @@ type sink struct {
 	reach    *reach
 	interval time.Duration
 
-	arrived time.Time                           // not before any record of the present Write was first seen
-	seen    map[connect.Partition]record.Offset // the offsets after the records that have arrived
+	arrived time.Time // not before any record of the present Write was first seen
+	seen    map[connect.Partition]*arrival
 
 	idleFailure error // of openIdle
 	left        leftSearch
@@ -50,8 +50,9 @@ type sink struct {
 	keyReading string
 
 	readings, receipts map[connect.Partition]string
-	passed             map[string]bool // the topics whose earlier records a new table lacks
-	routed             map[string]bool // routedTopics at Open
+	passed             map[string]bool               // the topics whose earlier records a new table lacks
+	routed             map[string]bool               // routedTopics at Open
+	passages           map[connect.Partition]passage // of the receipts at Open
 	topics             map[string]*topic
 	targets            map[iceberg.Name]*target
 	routes             map[string][]*target // by topic, unless a field routes
@@ -66,6 +67,10 @@ type topic struct {
 	connect.TopicInfo
 	name string
 	hint
+
+	partitions []connect.Partition
+	routes     []route
+	isRerouted bool // the sink has passed records without one of those
 }
 
 var (
@@ -103,7 +108,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
 	s.targets, s.routes = map[iceberg.Name]*target{}, map[string][]*target{}
-	s.seen, s.routed = map[connect.Partition]record.Offset{}, s.routedTopics()
+	s.seen, s.routed = map[connect.Partition]*arrival{}, s.routedTopics()
 	for _, p := range parts {
 		if s.topics[p.Topic] == nil {
 			info, _ := s.task.Topic(p.Topic)
@@ -112,6 +117,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.reach = newReach(c, s.router)
 	s.reach.follow(s.services.Inputs(s.task.Count))
+	s.beginRoutes(parts)
 	s.beginSearch()
 	if err := s.openKnown(ctx); err != nil {
 		return err
@@ -185,7 +191,7 @@ func (s *sink) forgetTables(ctx context.Context, names []iceberg.Name) error {
 	}
 	err := s.commitAll(ctx)
 	if err == nil {
-		maps.DeleteFunc(s.targets, func(_ iceberg.Name, t *target) bool { return len(t.warnings()) == 0 })
+		maps.DeleteFunc(s.targets, func(_ iceberg.Name, t *target) bool { return len(t.warnings())+len(t.sharedGaps()) == 0 })
 		clear(s.routes)
 	}
 	return err
@@ -236,10 +242,17 @@ func (s *sink) noteArrival(records []connect.Record) {
 	if now.Sub(s.arrived) > describeAgainTime {
 		s.arrived = now
 	}
+	var a *arrival
 	for i := range records {
 		at := &records[i].Place
-		if isLast := i+1 == len(records) || records[i+1].Place.Partition != at.Partition; isLast && at.Offset >= s.seen[at.Partition] {
-			s.seen[at.Partition], s.arrived = at.Offset+1, now
+		if i == 0 || records[i-1].Place.Partition != at.Partition {
+			if a = s.seen[at.Partition]; a == nil {
+				a = &arrival{first: at.Offset}
+				s.seen[at.Partition] = a
+			}
+		}
+		if at.Offset >= a.end {
+			a.end, s.arrived = at.Offset+1, now
 		}
 	}
 }
@@ -319,13 +332,14 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 			}
 		}
 	}
+	s.notePassed(held)
 	s.searchLeft(ctx)
 	return held, nil
 }
 
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string {
-	all := append(s.idleWarnings(), s.leftWarnings()...)
+	all := slices.Concat(s.idleWarnings(), s.leftWarnings(), s.sharedGapWarnings())
 	for _, t := range s.targets {
 		all = append(all, t.warnings()...)
 	}

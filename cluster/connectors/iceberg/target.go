@@ -4,19 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
-	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/topology/connect"
-	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // target is a table with the state of the records that lead to it.
@@ -26,8 +23,9 @@ type target struct {
 	lost *table.Unusable // why it takes no record; a table that records only may name does not fail the task until one does
 
 	progress map[connect.Partition]*progress
-	last     *progress // of the last record
-	topics   []string  // that have rows in it
+	last     *progress       // of the last record
+	topics   []string        // that have rows in it
+	checked  map[*topic]bool // its routes were compared with theirs
 	newestMs int64
 
 	decided   bool // the Ledger has its mode
@@ -65,7 +63,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	if t := s.targets[name]; t != nil {
 		return t, nil
 	}
-	t := &target{sink: s, progress: map[connect.Partition]*progress{}}
+	t := &target{sink: s, progress: map[connect.Partition]*progress{}, checked: map[*topic]bool{}}
 	var err error
 	t.Table, err = table.Open(ctx, &s.env, name)
 	if t.lost, _ = errors.AsType[*table.Unusable](err); err != nil && t.lost == nil {
@@ -84,6 +82,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 		t.newestMs, _ = strconv.ParseInt(m.Properties[iceberg.PropertyNewest], 10, 64)
 	}
 	t.resume()
+	t.checkRoutes()
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
 		t.rest()
 	}
@@ -131,7 +130,9 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 			at = &progress{partition: p, topic: t.sink.topics[p.Topic]}
 			t.progress[p] = at
 		}
-		t.last = at
+		if t.last = at; t.Ledger.Snapshot != 0 {
+			t.checkRoute(at.topic)
+		}
 	}
 	if r.Place.Offset < at.next {
 		return nil
@@ -148,8 +149,8 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		t.warnOfReset()
 	}
 	if !at.isHeld {
-		if t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
-			t.warnOfLateStart(r)
+		if t.checkRoute(at.topic); t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
+			t.warnOfLateStart(at.topic)
 		}
 		t.hold(at, r.Place.Offset)
 	}
@@ -275,32 +276,6 @@ func (t *target) failure(err error) error {
 	return fmt.Errorf("table %q: %w", t.Name, err)
 }
 
-// rebuildAdvice leaves the sink's other tables alone, whose topics may no longer have all their rows.
-func (t *target) rebuildAdvice() string {
-	connector, topics := t.sink.task.Connector, map[string]bool{}
-	for name := range t.sink.topics {
-		names, _ := t.sink.router.route(nil, name, data.Value{})
-		topics[name] = slices.Contains(t.topics, name) || isFixed(t.sink.task.Config) && slices.Contains(names, t.Name) ||
-			t.Ledger.Upsert && t.sink.reach.tables[t.Name][name]
-	}
-	for p, text := range t.sink.receipts {
-		topics[p.Topic] = topics[p.Topic] || slices.ContainsFunc(parseReceipts(text), func(r receipt) bool { return r.name() == t.Name })
-	}
-	reset := ""
-	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		if topics[name] {
-			reset += " --topic " + name
-		}
-	}
-	remove := "drop the table in its catalog"
-	if t.sink.router.builtIn {
-		remove = "run `millstream iceberg rm " + capturestate.ShellWord(t.Name.String()) + " --yes`"
-	}
-	return fmt.Sprintf("To build it again from what its topics have, run `millstream connect stop %s`; if the table exists, %s, or keep it "+
-		"and set another name in %s; then run `millstream connect offsets %[1]s --reset%[4]s --yes` and `millstream connect resume %[1]s`",
-		connector, remove, keyTables, reset)
-}
-
 // warningID returns the ID of the warning about a subject, and whether the user has yet to accept it.
 func (s *sink) warningID(subject string) (id string, isShown bool) {
 	id = iceberg.WarningID(subject)
@@ -319,7 +294,7 @@ func (t *target) warnings() (all []string) {
 		end = "truncated or built again"
 	}
 	for subject, text := range t.Ledger.Warnings {
-		if id, isShown := t.sink.warningID(t.Metadata().UUID + subject); isShown {
+		if id, isShown := t.sink.warningID(t.Metadata().UUID + subject); isShown && !strings.HasPrefix(subject, subjectSharedGap) {
 			text = fmt.Sprintf("table %q %s. The warning ends when the table is %s; to accept it, add %s to %s",
 				t.Name, text, end, id, keyDismissed)
 			if strings.Contains(text, rebuildWords) {

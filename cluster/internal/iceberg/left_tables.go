@@ -26,9 +26,11 @@ const (
 // WhyUncertain is the Why of a table that may also be idle.
 const WhyUncertain = "may no longer be written: it has got no record since the settings that choose the tables have changed"
 
+const whyUnread = "is no longer written, because topic "
+
 // WhyUnread returns the Why of a table none of whose topics the sink reads.
 func WhyUnread(topics []string) string {
-	return fmt.Sprintf("is no longer written, because topic %.300s is deleted, or the sink no longer reads it", strings.Join(topics, ", "))
+	return fmt.Sprintf(whyUnread+"%.300s is deleted, or the sink no longer reads it", strings.Join(topics, ", "))
 }
 
 // WarningID returns the ID of the sink's warning about a subject.
@@ -73,13 +75,18 @@ func LeftWarnings(connector string, tables []LeftTable) []string {
 
 func certainWarnings(connector string, tables []LeftTable) (all []string) {
 	if len(tables) > maxLeftWarnings {
-		return []string{fmt.Sprintf("%d tables are left behind by the sink's topics or settings, so their readers get no new rows. Point the "+
-			"sink at them again, or remove each; for the first, %s. To keep them as they are, %s",
+		return []string{fmt.Sprintf("%d tables are left behind by the sink's topics or settings, so their readers get no new rows. If you "+
+			"point the sink at them again, they lack any records that it has passed meanwhile, until you build them again. If no reader needs "+
+			"their rows, remove each; for the first, %s. To keep them as they are, %s",
 			len(tables), tables[0].removalAdvice(connector), sharedAdvice(tables))}
 	}
 	for _, t := range tables {
-		all = append(all, fmt.Sprintf("table %q %s. Its readers get no new rows. Point the sink at it again, or move them and %s; to keep it "+
-			"as it is, add %s to %s", t.Name, t.Why, t.removalAdvice(connector), t.id(), KeyDismissed))
+		back := "If you point the sink at it again, it lacks the records that the sink has passed meanwhile, until you build it again"
+		if strings.HasPrefix(t.Why, whyUnread) { // the offsets of its topics stand still
+			back = "It continues if the sink reads its topics again"
+		}
+		all = append(all, fmt.Sprintf("table %q %s. Its readers get no new rows. %s. If no reader needs its rows, which a newer table may "+
+			"lack, %s; to keep it as it is, add %s to %s", t.Name, t.Why, back, t.removalAdvice(connector), t.id(), KeyDismissed))
 	}
 	return all
 }
@@ -89,11 +96,12 @@ func uncertainWarnings(tables []LeftTable) (all []string) {
 	if len(tables) > maxLeftWarnings {
 		return []string{fmt.Sprintf("%d tables may no longer be written: they have got no record since the settings that choose the tables "+
 			"have changed. One that is only idle leaves this warning with its next record. Any other gets no new rows unless you undo that "+
-			"change. To accept either, %s", len(tables), sharedAdvice(tables))}
+			"change, and may then lack the records in between. To accept either, %s", len(tables), sharedAdvice(tables))}
 	}
 	for _, t := range tables {
 		all = append(all, fmt.Sprintf("table %q %s. If it is only idle, its next record ends this warning. Otherwise it gets no new rows "+
-			"unless you undo that change. To accept either, add %s to %s", t.Name, t.Why, t.id(), KeyDismissed))
+			"unless you undo that change, and may then lack the records in between. To accept either, add %s to %s",
+			t.Name, t.Why, t.id(), KeyDismissed))
 	}
 	return all
 }

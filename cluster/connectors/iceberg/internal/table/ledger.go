@@ -52,6 +52,16 @@ type Offset struct {
 	Reading string `json:"reading"`
 	Next    int64  `json:"next"`
 	Former  int64  `json:"former,omitempty"` // the highest Next of earlier readings
+	// Routes have led the partition's records to the table. The latest is last.
+	Routes []Route `json:"routes,omitempty"`
+}
+
+// Route identifies settings that lead records to a table.
+type Route struct {
+	ID      uint32 `json:"id"`
+	IsTotal bool   `json:"total,omitempty"` // the table gets every record
+	// End is an offset before which the table has the route's records, or has warned. For the latest route, Next is one too.
+	End int64 `json:"end,omitempty"`
 }
 
 // maxWarnings bounds the Ledger.

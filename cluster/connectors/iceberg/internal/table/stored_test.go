@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
+	"reflect"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
@@ -20,7 +21,8 @@ func TestStoredProperties(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, err := ledgerOf(m)
-	if err != nil || l.Resets != 5 || l.Offsets["orders/0"] != (Offset{"id", "f", 3, 4}) || l.String() != m.Properties[ledgerProperty] {
+	if err != nil || l.Resets != 5 ||
+		!reflect.DeepEqual(l.Offsets["orders/0"], Offset{"id", "f", 3, 4, nil}) || l.String() != m.Properties[ledgerProperty] {
 		t.Errorf("the ledger is read as %s: %v", l, err)
 	}
 	want := sparedSnapshot{"audit", "s3://b/t/metadata/list.avro", "s3://b/t/metadata/1.metadata.json"}

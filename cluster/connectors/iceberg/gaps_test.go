@@ -1,0 +1,259 @@
+package iceberg
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+func tableNamed(name string) iceberg.Name { return iceberg.Name{Namespace: "test", Table: name} }
+
+// routedRow returns a record whose field to, and whose topic after the transforms, is a table's name.
+func (w *world) routedRow(p record.Partition, n int, to string) connect.Record {
+	r := w.record(p, "", fmt.Sprintf(`{"n":%d,"to":%q}`, n, to))
+	r.Topic = to
+	return r
+}
+
+func (w *world) expectNumbers(table, want string) {
+	w.t.Helper()
+	if got := strings.Join(w.rows(tableNamed(table), "n"), ""); got != want {
+		w.t.Errorf("table %s has %s, want %s", table, got, want)
+	}
+}
+
+// expectOf checks the only warning about a table, or that there is none.
+func (a *attempt) expectOf(table, part string) string {
+	a.w.t.Helper()
+	all := slices.DeleteFunc(a.Warnings(), func(text string) bool { return !strings.HasPrefix(text, `table "test.`+table+`"`) })
+	if part == "" && len(all) > 0 || part != "" && (len(all) != 1 || !strings.Contains(all[0], part)) {
+		a.w.t.Errorf("warnings of %s: %q, want %q", table, all, part)
+	}
+	return strings.Join(all, "")
+}
+
+func byRegex(pairs ...string) []string {
+	settings, tables := []string{keyRouteField, "to"}, []string{}
+	for pair := range slices.Chunk(pairs, 2) {
+		settings, tables = append(settings, keyOfTable+pair[0]+".route-regex", pair[1]), append(tables, pair[0])
+	}
+	return append(settings, keyTables, strings.Join(tables, ","))
+}
+
+// Goal: a table that has missed records warns, with or without later ones, until it is built again. Method: the settings change and
+// change back. One of the missed records is of a partition that the table has not had.
+func TestGapAfterChangeBack(t *testing.T) {
+	const places = " the records of topic orders between offsets 1 and 1 of partition 0, between offsets 0 and 0 of partition 1,"
+	many := "a,b,c,d,e,f,g,h,i,j,k,l,m"
+	for name, c := range map[string]struct {
+		usual, between []string
+		verb           string
+	}{
+		"another table":    {nil, []string{keyTables, "x"}, "lacks"},
+		"one of two":       {[]string{keyTables, "orders,x"}, []string{keyTables, "x"}, "lacks"},
+		"one of many":      {[]string{keyTables, "orders," + many}, []string{keyTables, many}, "lacks"},
+		"a RegexRouter":    {nil, regexRouter("x"), "lacks"},
+		"a new router":     {nil, exprRouter("'x'"), "lacks"},
+		"a route-regex":    {byRegex("orders", "orders", "x", "x"), byRegex("orders", "zz", "x", ".*"), "may lack"},
+		"an edited router": {exprRouter("value.to"), exprRouter("'x'"), "may lack"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			a := w.start(c.usual...)
+			a.deliver(w.routedRow(0, 1, "orders"))
+			a = a.restart(c.between...)
+			a.deliver(w.routedRow(0, 2, "x"), w.routedRow(1, 3, "x"))
+			a = a.restart(c.usual...)
+			first := a.expectOf("orders", c.verb+places)
+			a = a.restart(c.usual...)
+			a.deliver(w.routedRow(0, 4, "orders"))
+			a = a.restart(c.usual...)
+			a.expectOf("orders", first)
+			w.expectNumbers("orders", "(1)(4)")
+
+			a.followAdvice(first)
+			a = a.restart(c.usual...)
+			a.deliver(w.routedRow(0, 1, "orders"), w.routedRow(0, 2, "orders"), w.routedRow(1, 3, "orders"), w.routedRow(0, 4, "orders"))
+			a.restart(c.usual...).expectOf("orders", "")
+			w.expectNumbers("orders", "(1)(2)(3)(4)")
+		})
+	}
+}
+
+// followAdvice removes the tables that a warning names, and resets the offsets.
+func (a *attempt) followAdvice(warning string) {
+	for _, match := range regexp.MustCompile(`iceberg rm test\.(\w+)`).FindAllStringSubmatch(warning, -1) {
+		delete(a.w.tables, tableNamed(match[1]))
+	}
+	a.w.reading += "+"
+	clear(a.w.receipts)
+	clear(a.w.offsets)
+}
+
+// Goal: an upserted table warns of missed changes. An acceptance covers no later gap, and a truncation ends the warning for good.
+func TestGapOfUpsertedTable(t *testing.T) {
+	w, usual := newWorld(t), []string{keyTruncate, "true"}
+	a := w.start(usual...)
+	a.deliver(w.change("c", `{"id":1}`, "", `{"id":1}`))
+	for _, change := range []connect.Record{w.change("d", `{"id":1}`, `{"id":1}`, ""), w.change("c", `{"id":2}`, "", `{"id":2}`)} {
+		a = a.restart(keyTables, "x")
+		a.deliver(change)
+		a = a.restart(usual...)
+		_, id, _ := strings.Cut(a.expectOf("orders", "lacks the records"), " add ")
+		usual = append(usual, keyDismissed, id[:min(len(id), 8)])
+		a = a.restart(usual...)
+		a.expectOf("orders", "")
+	}
+	w.expect("id", "1")
+	a.deliver(w.change("t", "", "", ""))
+	if all := fmt.Sprint(a.restart().Warnings()); strings.Contains(all, "records of topic orders") {
+		t.Errorf("after a truncation: %s", all)
+	}
+}
+
+// Goal: a table that has got only some of its records for a while warns too.
+func TestGapOfNarrowedRoute(t *testing.T) {
+	w, wide := newWorld(t), byRegex("orders", "a|b", "x", "x")
+	a := w.start(wide...)
+	a.deliver(w.routedRow(0, 1, "a"))
+	a = a.restart(byRegex("orders", "a", "x", "b|x")...)
+	a.expectOf("orders", "may no longer be written")
+	a.deliver(w.routedRow(0, 2, "b"), w.routedRow(0, 3, "a"))
+	a.expectOf("orders", "")
+	a = a.restart(wide...)
+	a.deliver(w.routedRow(0, 4, "b"))
+	a.expectOf("orders", "may lack the records of topic orders between offsets 1 and 2 ")
+	w.expectNumbers("orders", "(1)(3)(4)")
+}
+
+// Goal: records that were only buffered for another table leave no gap, since they come again.
+func TestNoGapAfterCrash(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.routedRow(0, 1, "orders"))
+	a, second := a.restart(keyTables, "x"), w.routedRow(0, 2, "orders")
+	must(t, a.write(second))
+	_, err := a.Held(t.Context())
+	must(t, err)
+	a = a.restart()
+	a.deliver(second)
+	a.expectOf("orders", "")
+	w.expectNumbers("orders", "(1)(2)")
+}
+
+// Goal: a table does not warn of changes that leave its own route alone. Method: each step ends with a hole in the offsets, and with
+// a record that the table rejects or that is another table's.
+func TestNoGapInOrdinaryUse(t *testing.T) {
+	mask := []string{"transforms", "r,m", "transforms.m.type", "MaskField$Value", "transforms.m.fields", "to"}
+	router := exprRouter("value.to")
+	for name, steps := range map[string][][]string{
+		"other tables": {nil, {keyTables, "orders,x"}, {keyTables, "y,${topic}"}, nil},
+		"other routes": {byRegex("orders", "orders", "x", "x"), byRegex("orders", "orders", "x", "x|y"),
+			byRegex("z", "x", "orders", "orders"), byRegex("orders", "orders", "x", "x")},
+		"a mask":   {router, slices.Concat(router, mask), router},
+		"one edit": {router, exprRouter("value.to ?? 'x'")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			a := w.start(steps[0]...)
+			a.deliver(w.routedRow(0, 1, "orders"))
+			for _, settings := range steps {
+				a = a.restart(settings...)
+				if w.offsets[0] += 5; steps[0] == nil {
+					expectError(t, a.write(w.record(0, "", `{"n":"text"}`)), connect.ErrUnfit, "")
+					must(t, a.commit())
+				} else {
+					a.deliver(w.routedRow(0, 0, "x"), w.routedRow(1, 0, "x"))
+				}
+			}
+			a.deliver(w.routedRow(0, 2, "orders"), w.routedRow(1, 3, "orders"))
+			a.restart(steps[len(steps)-1]...).expectOf("orders", "")
+			w.expectNumbers("orders", "(1)(2)(3)")
+		})
+	}
+}
+
+// Goal: a new table warns if its route is newer than the passed records, and not if it has only had none.
+func TestLateStartOfRoutedTable(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after []string
+		want          string
+	}{
+		"a new RegexRouter": {nil, regexRouter("x"), "lacks the records of topic orders between offsets 0 and 0"},
+		"a new router":      {nil, exprRouter("value.to"), "may lack"},
+		"a new route":       {byRegex("orders", ".*"), byRegex("orders", "orders", "x", "x"), "may lack"},
+		"the same router":   {exprRouter("value.to"), exprRouter("value.to"), ""},
+		"the same route":    {byRegex("orders", "orders", "x", "x"), byRegex("orders", "orders", "x", "x", "y", "y"), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			a := w.start(c.before...)
+			a.deliver(w.routedRow(0, 1, "orders"))
+			a = a.restart(c.after...)
+			a.Passed(map[string]bool{"orders": true})
+			a.deliver(w.routedRow(0, 2, "x"))
+			a.restart(c.after...).expectOf("x", c.want)
+			w.expectNumbers("x", "(2)")
+		})
+	}
+}
+
+// Goal: the advice for one table gives no other its records twice.
+func TestRebuildCoversSiblings(t *testing.T) {
+	w, both := newWorld(t), []string{keyTables, "t1,t2"}
+	a := w.start(keyTables, "t1")
+	a.deliver(w.routedRow(0, 1, "orders"))
+	a = a.restart(both...)
+	a.Passed(map[string]bool{"orders": true})
+	a.deliver(w.routedRow(0, 2, "orders"))
+	a.followAdvice(a.expectOf("t2", rebuildWords))
+	a = a.restart(both...)
+	a.deliver(w.routedRow(0, 1, "orders"), w.routedRow(0, 2, "orders"))
+	a.expectWarning("")
+	w.expectNumbers("t1", "(1)(2)")
+	w.expectNumbers("t2", "(1)(2)")
+}
+
+// gapIDs returns the IDs of the shared warnings about gaps, each after a comma.
+func (a *attempt) gapIDs() (ids string) {
+	for _, text := range a.sharedGapWarnings() {
+		_, id, _ := strings.Cut(text, " add ")
+		ids += "," + strings.Fields(id)[0]
+	}
+	return ids
+}
+
+// Goal: the tables that records name share a warning, whose acceptance covers later tables, and no later gap.
+func TestSharedGap(t *testing.T) {
+	w, usual, accepted := newWorld(t), exprRouter("value.to"), "none"
+	a := w.start(usual...)
+	a.deliver(w.routedRow(0, 1, "a"), w.routedRow(0, 2, "b"))
+	for _, later := range []string{"c", "d"} {
+		a = a.restart(exprRouter("'x'")...)
+		a.deliver(w.routedRow(0, 3, "x"))
+		a = a.restart(append(usual, keyDismissed, accepted)...)
+		a.deliver(w.routedRow(0, 4, "x"))
+		a.expectOf("a", "more: test.b")
+		accepted += a.gapIDs()
+		a = a.restart(append(usual, keyDismissed, accepted)...)
+		a.deliver(w.routedRow(0, 5, later))
+		a.expectWarning("")
+	}
+}
+
+// Goal: any receipt parses, and keeps its passage when a table's commit is added. Method: fuzzing.
+func FuzzReceipt(f *testing.F) {
+	f.Add(receiptText(nil, passage{9, []span{{1, 4, 9}, {2, 0, 4}}}))
+	f.Fuzz(func(t *testing.T, text string) {
+		before, after := parsePassage(text), parsePassage(withReceipt(text, receipt{Table: "t"}))
+		if after.end != before.end || !slices.Equal(after.spans, before.spans[:len(after.spans)]) {
+			t.Errorf("%v became %v", before, after)
+		}
+	})
+}
