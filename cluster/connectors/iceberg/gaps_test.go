@@ -257,3 +257,54 @@ func FuzzReceipt(f *testing.F) {
 		}
 	})
 }
+
+// routedRow is a record that a router has sent to a table.
+func routedRow(w *world, p record.Partition, table string) connect.Record {
+	r := w.record(p, "", fmt.Sprintf(`{"to":%q}`, table))
+	r.Topic = table
+	return r
+}
+
+func tablesWithReceipts(w *world) int {
+	tables := map[string]bool{}
+	for _, text := range w.receipts {
+		for _, r := range parseReceipts(text) {
+			tables[r.Table] = true
+		}
+	}
+	return len(tables)
+}
+
+// Goal: after an edit of the router, a partition has receipts only of its own tables, so that each of them would be missed if it were
+// dropped. Method: five tables for each of three partitions.
+func TestEditOfRouterKeepsReceipts(t *testing.T) {
+	const tables = 15
+	w := newWorld(t)
+	a := w.start(exprRouter("value.to")...)
+	for range 2 {
+		for i := range tables {
+			a.deliver(routedRow(w, record.Partition(i%3), fmt.Sprint("t", i)))
+		}
+		a = a.restart(exprRouter("value.to ?? 'x'")...)
+	}
+	if got := tablesWithReceipts(w); got != tables {
+		t.Errorf("%d tables have a receipt", got)
+	}
+}
+
+// Goal: former routes do not crowd out the receipts. Method: many edits, at large offsets.
+func TestFormerRoutesLeaveRoomForReceipts(t *testing.T) {
+	const tables = 7
+	w := newWorld(t)
+	a := w.start(exprRouter("value.to")...)
+	for edit := range maxSpans {
+		w.offsets[0] += 50_000_000
+		a = a.restart(exprRouter(fmt.Sprintf("value.to ?? 'x%d'", edit))...)
+		for i := range tables {
+			a.deliver(routedRow(w, 0, fmt.Sprint("orders_", i)))
+		}
+	}
+	if got := tablesWithReceipts(w); got != tables {
+		t.Errorf("%d tables have a receipt", got)
+	}
+}

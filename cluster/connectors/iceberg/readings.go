@@ -44,7 +44,9 @@ func (t *target) resume() {
 			continue
 		case was == is:
 			at.next = history.Covered(stored.Reading, record.Offset(stored.Next), reading)
-			t.noteReceipt(p) // the last attempt may have ended before it could
+			if hasRecords := stored.Next > 0; hasRecords { // otherwise the offset is stored only for its routes
+				t.noteReceipt(p) // the last attempt may have ended before it could
+			}
 		default:
 			at.former, isReset = max(at.former, record.Offset(stored.Next)), true
 		}

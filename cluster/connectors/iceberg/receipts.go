@@ -84,14 +84,18 @@ func withReceipt(text string, r receipt) string {
 	return receiptText(slices.Insert(others, 0, r), parsePassage(text))
 }
 
-// receiptText drops what has no room: the older receipts, and then the last spans, whose loss can only add warnings.
+// receiptText drops what has no room: the spans of all but a few former routes, the older receipts, and then the other spans. The loss of
+// a span can only add warnings.
 func receiptText(all []receipt, p passage) string {
+	const keptFormerSpans = 3
 	for {
+		former := slices.IndexFunc(p.spans, func(s span) bool { return s.to < p.end })
+		hasSpareSpan := former >= 0 && len(p.spans)-former > keptFormerSpans
 		encoded, _ := json.Marshal(all) // these types cannot fail
 		switch text := base64.RawURLEncoding.EncodeToString(p.appendTo(encoded)); {
 		case len(text) <= history.MaxReceiptBytes:
 			return text
-		case len(all) > 1 || len(p.spans) == 0:
+		case len(all) > 1 && !hasSpareSpan || len(p.spans) == 0:
 			all = all[:len(all)-1]
 		default:
 			p.spans = p.spans[:len(p.spans)-1]
