@@ -48,7 +48,7 @@ type link struct {
 	mentions    []mention // of Expr
 	named       []namedField
 	wanted      []*wantedField
-	had         map[fieldInTopic]bool
+	had         map[fieldInTopic][]string // the columns of the first captured row with that field
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -229,7 +229,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 			l.masked = side
 		}
 		l.role, l.named = maskRoleOf(kind.Name, c), namedFieldsOf(kind.Name, c, l.assignments)
-		l.wanted, l.had = wantedFieldsOf(kind.Name, c), map[fieldInTopic]bool{}
+		l.wanted, l.had = wantedFieldsOf(kind.Name, c), map[fieldInTopic][]string{}
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 		l.dropsByName = kind.Name == unwrap.Name && !dropsDeletionsUnasked(c) || kind.Name == eventRouter.Name
 		if l.isExpr {

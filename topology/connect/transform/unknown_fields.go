@@ -36,14 +36,14 @@ type wantedField struct {
 	state atomic.Int32
 }
 
-// fieldInTopic says that a record of a topic has had a field.
+// fieldInTopic is the key of link.had.
 type fieldInTopic struct {
 	field *wantedField
 	topic string
 }
 
 // maxFieldsInTopics bounds link.had.
-const maxFieldsInTopics = 50_000
+const maxFieldsInTopics = 10_000
 
 // wantedFieldsOf takes settings that have passed the transform's New.
 func wantedFieldsOf(kind string, c connect.Config) (all []*wantedField) {
@@ -94,27 +94,51 @@ func (l *link) noteFields(r, entered *connect.Record) {
 		in := fieldInTopic{f, entered.Topic}
 		switch f.stateIn(v) {
 		case fieldKnown:
-			if !l.had[in] && len(l.had) < maxFieldsInTopics {
-				l.had[in] = true
+			if l.had[in] == nil && len(l.had) < maxFieldsInTopics && isCapturedChange(entered) {
+				l.had[in] = columnNames(entered)
 			}
 			if f.state.Load() != fieldKnown {
 				f.state.Store(fieldKnown)
 			}
 		case fieldUnknown:
 			f.state.CompareAndSwap(fieldUndecided, fieldUnknown) // another chain may share f
-			if l.had[in] && isColumn(f.in(v)) && hasAllColumns(entered) {
-				l.warn(fmt.Sprintf("the rows of topic %.249s no longer have the column %.100q, so the transform passes it over or takes it for "+
-					"null: if it was renamed, correct the name before any snapshot; if it was dropped, remove the name", in.topic, f.name))
+			if hasLostColumn(entered, l.had[in]) {
+				l.warn(fmt.Sprintf("the rows of topic %.249s have lost a column, and no longer have the field %.100q, so the transform passes it "+
+					"over or takes it for null. If it was renamed, correct the name before any snapshot. Otherwise add the name to the "+
+					"connector's setting %s", in.topic, f.name, OptionalKey))
 			}
 		}
 	}
 }
 
-// hasAllColumns reports whether a record is a captured row, other than a deleted one, which may have only its key.
-func hasAllColumns(r *connect.Record) bool {
-	_, isDeleted := change.Row(r.Value)
-	mark, _ := r.Value.Field("__deleted")
-	return isCapturedChange(r) && !isDeleted && mark.Tree != "true"
+// capturedColumns returns nil unless a record has a whole row of a captured table. A deleted row may have only its key, and the fields of
+// MongoDB's documents vary.
+func capturedColumns(r *connect.Record) data.Object {
+	row, isDeleted := change.Row(r.Value)
+	mark, _ := row.Field("__deleted")
+	c, _ := change.Of(r.Value)
+	connector, _ := c.Source.Field("connector")
+	if !isCapturedChange(r) || isDeleted || mark.Tree == "true" || connector.Tree == "mongodb" {
+		return nil
+	}
+	columns, _ := row.Tree.(data.Object)
+	return columns
+}
+
+func columnNames(r *connect.Record) (names []string) {
+	for _, column := range capturedColumns(r) {
+		names = append(names, strings.Clone(column.Name))
+	}
+	return names
+}
+
+// hasLostColumn tells a changed table from a field that comes and goes, as one in a JSON column does.
+func hasLostColumn(r *connect.Record, earlier []string) bool {
+	if len(earlier) == 0 {
+		return false
+	}
+	columns := capturedColumns(r)
+	return columns != nil && slices.ContainsFunc(earlier, func(name string) bool { return index(columns, name) < 0 })
 }
 
 // stateIn takes a column in one row of an envelope for one of both rows, since the old row is often missing, or has only its key.

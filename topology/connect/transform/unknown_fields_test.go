@@ -85,15 +85,18 @@ func TestUnknownFields(t *testing.T) {
 }
 
 // Goal: a masked column that is renamed is a warning. Method: a row with the column, and then another record. The controls are rows of
-// another table, deletions, and records that are not captured.
+// another table, JSON columns, documents, deletions, and records that are not captured.
 func TestRenamedColumn(t *testing.T) {
-	const first, renamed = `{"after":{"id":1,"em":"a"},"op":"c"}`, `{"after":{"id":2,"mail":"b"},"op":"c"}`
+	const first, renamed = `{"after":{"doc":{"em":"a"},"em":"a"},"op":"c"}`, `{"after":{"doc":{},"mail":"b"},"op":"c"}`
 	for _, c := range []struct {
 		line, topic, next string
 		warns             bool
 	}{
 		{"MaskField ; fields=before.em,after.em", "t", renamed, true},
 		{"Unwrap || MaskField ; fields=em", "t", renamed, true},
+		{"Flatten || MaskField ; fields=after.em", "t", renamed, true},
+		{"Unwrap || ExtractField ; field=doc || MaskField ; fields=em", "t", `{"after":{"doc":{},"em":"b"},"op":"c"}`, false},
+		{"Unwrap || MaskField ; fields=em", "t", `{"after":{},"op":"c","source":{"connector":"mongodb"}}`, false},
 		{"Unwrap || MaskField ; fields=em", "other", renamed, false},
 		{"Unwrap || MaskField ; fields=em", "t", `{"id":2}`, false},
 		{"Unwrap ; delete.tombstone.handling.mode=rewrite || MaskField ; fields=em", "t", `{"before":{"id":1},"op":"d"}`, false},
@@ -101,7 +104,7 @@ func TestRenamedColumn(t *testing.T) {
 		chain := chainOf(t, c.line)
 		applied(chain, parsed(t, first))
 		_, err := chain.Apply(&connect.Record{Topic: c.topic, Value: parsed(t, c.next)})
-		if got := strings.Join(chain.TakeWarnings(), "\n"); strings.Contains(got, "no longer have the column") != c.warns || err != nil {
+		if got := strings.Join(chain.TakeWarnings(), "\n"); strings.Contains(got, "have lost a column") != c.warns || err != nil {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
 	}
