@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
 const pythonFolder = "cluster/client/python"
@@ -26,7 +28,8 @@ func (r *release) pythonWheel(w io.Writer) error {
 	pinned := filepath.Join(source, "requirements", "newest.txt")
 	cmd.Dir = source
 	cmd.Env = append(os.Environ(), fmt.Sprint("SOURCE_DATE_EPOCH=", r.at.Unix()), "PIP_CONSTRAINT="+pinned)
-	if isIsolated := os.Getenv("PIP_NO_BUILD_ISOLATION") == ""; isIsolated { // otherwise pip takes the installed backend, and rejects a pin
+	// pip reads this variable as build_isolation. Without isolation it takes the installed backend, and rejects a pin.
+	if !slices.Contains([]string{"0", "f", "false", "n", "no", "off"}, strings.ToLower(os.Getenv("PIP_NO_BUILD_ISOLATION"))) {
 		cmd.Env = append(cmd.Env, "PIP_BUILD_CONSTRAINT="+pinned)
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
