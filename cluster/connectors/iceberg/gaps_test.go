@@ -204,6 +204,18 @@ func TestLateStartOfRoutedTable(t *testing.T) {
 	}
 }
 
+// Goal: a table that is left behind shows no advice to build it again, which would only give the present table its records twice.
+// Method: a RegexRouter is removed and added again.
+func TestLeftTableHidesItsGap(t *testing.T) {
+	w := newWorld(t)
+	a := w.start(regexRouter("x")...)
+	a.deliver(w.routedRow(0, 1, "x"))
+	a = a.restart()
+	a.deliver(w.routedRow(0, 2, "orders"))
+	a.expectOf("orders", "lacks")
+	a.restart(regexRouter("x")...).expectOf("orders", "is no longer written")
+}
+
 // Goal: the advice for one table gives no other its records twice.
 func TestRebuildCoversSiblings(t *testing.T) {
 	w, both := newWorld(t), []string{keyTables, "t1,t2"}

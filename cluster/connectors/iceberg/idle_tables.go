@@ -90,7 +90,9 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
 		return nil
 	}
 	ledger, err := table.OwnLedger(ctx, &s.env, name)
-	if err == nil && (s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger)) {
+	// A table that is certainly left has a warning of its own, and cannot be built again.
+	isLeft := s.reach.whyLeft(name, topicsOf(ledger), "") != ""
+	if err == nil && !isLeft && (s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger)) {
 		_, err = s.target(ctx, name)
 	}
 	if errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign) {
@@ -117,16 +119,21 @@ func (s *sink) isNotable(ledger table.Ledger) bool {
 
 // hasFormerTopics reports whether a table that is still written has keyed rows of a topic that no longer leads to it.
 func (s *sink) hasFormerTopics(name iceberg.Name, ledger table.Ledger) bool {
-	var topics []string
-	for key := range ledger.Offsets {
-		topic, _, _ := strings.Cut(key, "/")
-		topics = append(topics, topic)
-	}
+	topics := topicsOf(ledger)
 	return ledger.Upsert && s.formerTopics(name, topics, &ledger) != nil && s.reach.whyLeft(name, topics, ledger.Routing) == ""
 }
 
 // searchSubject gives the ID of the warning that a search has failed.
 const searchSubject = "idle tables"
+
+// topicsOf names a topic once for each of its partitions.
+func topicsOf(ledger table.Ledger) (topics []string) {
+	for key := range ledger.Offsets {
+		topic, _, _ := strings.Cut(key, "/")
+		topics = append(topics, topic)
+	}
+	return topics
+}
 
 // idleWarnings says that openIdle or searchLeft has failed.
 func (s *sink) idleWarnings() []string {
