@@ -72,7 +72,11 @@ func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Pr
 		}
 		l, more := newLink(own, kinds, tests)
 		l.alias, l.warn = alias, func(warning string) { chain.warn("transform " + alias + ": " + warning) }
-		l.wanted = slices.DeleteFunc(l.wanted, func(f *wantedField) bool { return slices.Contains(optional, f.name) })
+		for _, f := range l.wanted {
+			if slices.Contains(optional, f.name) {
+				f.state.Store(fieldKnown) // a table that has had it may still lose it
+			}
+		}
 		chain.links = append(chain.links, l)
 		problems = append(problems, below(prefix, more)...)
 	}

@@ -131,7 +131,7 @@ func (m *masking) fields(v data.Value, fields []*Field) (data.Value, error) {
 	v, err := defaults(false).own(v)
 	for i := 0; i < len(fields) && err == nil; i++ {
 		if field, ok := fields[i].Get(v); ok {
-			m.warnOfUnmaskedIn(field, fields[i].name)
+			m.warnOfUnmaskedIn(field, []string{fields[i].name})
 			field.Tree, err = m.tree(field, fields[i].name)
 			v.Tree = withMember(v.Tree.(data.Object), fields[i].in(v), field.Tree)
 		}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -110,8 +111,12 @@ func isCapturedChange(r *connect.Record) bool {
 	if _, isEnvelope := change.Of(r.Value); isEnvelope {
 		return true
 	}
-	_, captured := origin.Captured(r.Headers)
-	return captured
+	if _, isStamped := origin.Captured(r.Headers); isStamped {
+		return true
+	}
+	// A source stamps its records only after the transforms. A file may be called like the log, but its offsets have two numbers.
+	isOfLog := r.Position.Where == origin.WhereLog && r.Position.At[2] != 0
+	return isOfLog || slices.ContainsFunc(r.Headers, func(h record.Header) bool { return h.Key == origin.HeaderSnapshot })
 }
 
 // countField returns how many fields of a name have a text, in an object and in the objects within it. "" is any name, and no text.

@@ -104,8 +104,8 @@ func (l *link) noteFields(r, entered *connect.Record) {
 			f.state.CompareAndSwap(fieldUndecided, fieldUnknown) // another chain may share f
 			if hasLostColumn(entered, l.had[in]) {
 				l.warn(fmt.Sprintf("the rows of topic %.249s have lost a column, and no longer have the field %.100q, so the transform passes it "+
-					"over or takes it for null. If it was renamed, correct the name before any snapshot. Otherwise add the name to the "+
-					"connector's setting %s", in.topic, f.name, OptionalKey))
+					"over or takes it for null. If it was renamed, correct the name before any snapshot. Otherwise restart the connector's tasks",
+					in.topic, f.name))
 			}
 		}
 	}

@@ -4,8 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 	"github.com/millstream-io/millstream/topology/connect/transform"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
@@ -106,6 +108,21 @@ func TestRenamedColumn(t *testing.T) {
 		_, err := chain.Apply(&connect.Record{Topic: c.topic, Value: parsed(t, c.next)})
 		if got := strings.Join(chain.TakeWarnings(), "\n"); strings.Contains(got, "have lost a column") != c.warns || err != nil {
 			t.Errorf("%+v: %q, %v", c, got, err)
+		}
+	}
+}
+
+// Goal: a rename is a warning also in a source that unwraps, whose rows have no stamp yet, and for an optional field. The control is a
+// file with the log's name.
+func TestRenamedColumnOfUnwrappedRow(t *testing.T) {
+	for at, warns := range map[connect.Mark]bool{{1, 1, 1}: true, {1, 1}: false} {
+		settings := settingsOf("MaskField ; fields=em")
+		settings[transform.OptionalKey] = "em"
+		chain, _ := transform.NewChain(settings, transform.BuiltIn())
+		_, _ = chain.Apply(&connect.Record{Value: parsed(t, `{"em":"a"}`), Headers: []record.Header{origin.SnapshotHeader(1, 0)}})
+		_, err := chain.Apply(&connect.Record{Value: parsed(t, `{"mail":"b"}`), Position: connect.Position{Where: origin.WhereLog, At: at}})
+		if got := chain.TakeWarnings(); len(got) > 0 != warns || err != nil {
+			t.Errorf("%v: %q, %v", at, got, err)
 		}
 	}
 }

@@ -23,33 +23,38 @@ var castFloat = regexp.MustCompile(`^\d\.\d{1,17}E\d\d?$`)
 // warnOfUnmasked takes a whole key or value. Beside its rows, an envelope has only positions and times.
 func (m *masking) warnOfUnmasked(v data.Value) {
 	if c, isEnvelope := change.Of(v); isEnvelope {
-		m.warnOfUnmaskedIn(c.Before, "")
-		m.warnOfUnmaskedIn(c.After, "")
+		m.warnOfUnmaskedIn(c.Before, nil)
+		m.warnOfUnmaskedIn(c.After, nil)
 	} else {
-		m.warnOfUnmaskedIn(v, "")
+		m.warnOfUnmaskedIn(v, nil)
 	}
 }
 
-// warnOfUnmaskedIn takes the name of the nearest field.
-func (m *masking) warnOfUnmaskedIn(v data.Value, name string) {
+// warnOfUnmaskedIn takes the names of the fields that lead to v.
+func (m *masking) warnOfUnmaskedIn(v data.Value, path []string) {
 	if m.warn == nil {
 		return
 	}
 	switch tree := v.Tree.(type) {
 	case []any:
 		for _, element := range tree {
-			m.warnOfUnmaskedIn(v.Element(element), name)
+			m.warnOfUnmaskedIn(v.Element(element), path)
 		}
 	case data.Object:
+		below := append(path, "")
 		for i := range tree {
-			m.warnOfUnmaskedIn(v.Member(i), tree[i].Name)
+			below[len(path)] = tree[i].Name
+			m.warnOfUnmaskedIn(v.Member(i), below)
 		}
 	case data.Map:
 		for _, entry := range tree {
-			m.warnOfUnmaskedIn(v.Element(entry.Value), name)
+			m.warnOfUnmaskedIn(v.Element(entry.Value), path)
 		}
 	default:
-		if digits := m.digitsOf(v); digits != "" && !slices.Contains(m.unmasked, name) && m.matchesNumber(digits) {
+		if digits := m.digitsOf(v); digits == "" || !m.matchesNumber(digits) {
+			return
+		}
+		if name := strings.Join(path, "."); !slices.Contains(m.unmasked, name) {
 			m.warn(subjectOf(name) + " has a number that fits a pattern, but MaskPattern masks only text, so it has passed unmasked. If it is " +
 				"personal data, hide it with an earlier MaskField; or Cast it to string, a float first to int64, and name it in fields, which " +
 				"changes the type of the target's column. Otherwise add its name to the connector's setting " + UnmaskedKey)

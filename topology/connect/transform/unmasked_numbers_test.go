@@ -55,10 +55,10 @@ func TestUnmaskedNumbers(t *testing.T) {
 // Goal: unmasked.fields accepts only the fields that it lists.
 func TestAcceptedNumbers(t *testing.T) {
 	settings := settingsOf("MaskPattern")
-	settings[transform.UnmaskedKey] = "id"
+	settings[transform.UnmaskedKey] = "order.n"
 	chain, _ := transform.NewChain(settings, transform.BuiltIn())
-	applied(chain, parsed(t, `{"id":4111111111111111,"card":4111111111111111}`))
-	if got := chain.TakeWarnings(); len(got) != 1 || !strings.Contains(got[0], `field "card"`) {
+	applied(chain, parsed(t, `{"order":{"n":4111111111111111},"cards":[{"n":4111111111111111}]}`))
+	if got := chain.TakeWarnings(); len(got) != 1 || !strings.Contains(got[0], `field "cards.n"`) {
 		t.Errorf("%q", got)
 	}
 }
