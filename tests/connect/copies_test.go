@@ -129,7 +129,7 @@ var named = []copyCase{
 	{name: "a column with a default", systems: onAll, both: plainTable, first: twoRows, then: "ALTER TABLE t ADD n int NOT NULL DEFAULT 7",
 		says: []string{`"n" was added with a default`}, snapshot: true},
 	{name: "a column is renamed", systems: onBoth, both: plainTable, first: twoRows, then: "ALTER TABLE t RENAME COLUMN v TO w",
-		says: []string{"another name"}, repair: "ALTER TABLE t DROP COLUMN v", snapshot: true},
+		says: []string{"another name", "give the new name to any mask"}, repair: "ALTER TABLE t DROP COLUMN v", snapshot: true},
 	{name: "a label is renamed", systems: onPostgres, ofCopy: plainTable, then: "ALTER TYPE e RENAME VALUE 'a' TO 'c'", snapshot: true,
 		first: "CREATE TYPE e AS ENUM ('a', 'b'); CREATE TABLE t (id int PRIMARY KEY, v e);" + twoRows, says: []string{"enum"}},
 	{name: "a cascade", systems: []system{mariadb}, first: fmt.Sprintf(family, "ON DELETE CASCADE") + ";" + orders(1, 2),

@@ -37,14 +37,19 @@ type Gap struct {
 	Removed bool   `json:"removed,omitempty"` // a snapshot needs a truncation, as after rows were deleted or got other keys
 }
 
-// Plus merges two gaps. It keeps the reason that needs more repair, or else the first. foundDifferent gives way to any other reason,
-// since a later comparison may clear it.
+// Renamed follows a column's name in the Gap.Why of its rename.
+const Renamed = "had another name"
+
+// Plus merges two gaps. It keeps the reason that needs more repair, or else the first, and any rename. foundDifferent gives way to any
+// other reason, since a later comparison may clear it.
 func (g Gap) Plus(other Gap) Gap {
 	switch removed := g.Removed || other.Removed; {
 	case g.Why == foundDifferent && other.Why != "":
 		return Gap{other.Why, removed}
 	case other.Why == foundDifferent && g.Why != "":
 		return Gap{g.Why, removed}
+	case g.Why != "" && !g.hasRename() && other.hasRename(), g.hasRename() && other.Removed && !g.Removed:
+		return Gap{g.Why + ", and " + other.Why, removed}
 	case strings.Contains(g.Why, topicDeleted) && other.Removed && !g.Removed: // see noteDeletion
 		return Gap{other.Why + ", and " + topicDeleted, true}
 	case g.Why == "", other.Removed && !g.Removed:
@@ -52,6 +57,8 @@ func (g Gap) Plus(other Gap) Gap {
 	}
 	return g
 }
+
+func (g Gap) hasRename() bool { return strings.Contains(g.Why, Renamed) }
 
 // syncState records whether a topic is in sync with its table. It is stored as the Note of a source offset.
 type syncState struct {
@@ -214,6 +221,10 @@ func (s *source) wanted(n Name, p *progress) bool {
 	if p.Why == topicDeleted {
 		repairsGap = s.refillsTopic(n, p)
 	}
+	mayHideColumns := len(s.settings.masks) > 0 || s.settings.Config["column.exclude.list"] != "" || s.settings.Config["transforms"] != ""
+	if p.hasRename() && mayHideColumns { // by their former names; see gapWarning
+		repairsGap = false
+	}
 	return asked && r.ID != p.Request && !r.Dismiss || repairsGap || p.NewKey && s.followsKey(n, p)
 }
 
@@ -273,6 +284,9 @@ func (s *source) gapWarning(n Name, p *progress) string {
 		remedy += " --truncate to empty and refill its views and copies, which " + s.truncationRisk(n)
 	case p.Removed || p.Stale:
 		remedy += " to empty and refill its views and copies"
+	}
+	if p.hasRename() { // a snapshot would publish every row of a column that was hidden
+		remedy = "first give the new name to any mask, exclusion or transform that hides the column, here and in sinks; then " + remedy
 	}
 	if why == "" {
 		why = "it was read again, and rows that were gone by then are still in the topic"

@@ -1,0 +1,31 @@
+package capture
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+var renameGap = Gap{Why: `column "mail" ` + Renamed}
+
+// Goal: no other gap hides a rename, in either order, and repeats do not lengthen the reason.
+func TestRenameOutlastsOtherGaps(t *testing.T) {
+	for _, other := range []Gap{{}, {Why: "added"}, {Why: "dropped", Removed: true}, {Why: foundDifferent}, {Why: topicDeleted}} {
+		for _, g := range []Gap{other.Plus(renameGap), renameGap.Plus(other)} {
+			if g = g.Plus(other).Plus(renameGap); strings.Count(g.Why, Renamed) != 1 || g.Removed != other.Removed {
+				t.Errorf("with %+v: %+v", other, g)
+			}
+		}
+	}
+}
+
+// Goal: when_needed does not publish a hidden column under its new name. The control hides nothing.
+func TestRenameIsNotRepairedUnaskedIfColumnsAreHidden(t *testing.T) {
+	for key, repairs := range map[string]bool{"column.exclude.list": false, "transforms": false, "topic.prefix": true} {
+		s := &source{settings: &Settings{Config: connect.Config{"snapshot.mode": "when_needed", key: "x"}}}
+		if got := s.wanted(Name{}, &progress{syncState: syncState{Gap: renameGap}}); got != repairs {
+			t.Errorf("with %s: %v", key, got)
+		}
+	}
+}
