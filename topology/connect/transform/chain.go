@@ -73,8 +73,8 @@ func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Pr
 		l, more := newLink(own, kinds, tests)
 		l.alias, l.warn = alias, func(warning string) { chain.warn("transform " + alias + ": " + warning) }
 		for _, f := range l.wanted {
-			if slices.Contains(optional, f.name) {
-				f.state.Store(fieldKnown) // a table that has had it may still lose it
+			if f.isOptional = slices.Contains(optional, f.name); f.isOptional {
+				f.state.Store(fieldKnown)
 			}
 		}
 		chain.links = append(chain.links, l)

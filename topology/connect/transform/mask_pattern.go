@@ -57,8 +57,9 @@ type masking struct {
 	hash    hash.Hash // may be nil
 	room    int       // what is left of maxGrowth
 
-	guessesCards bool     // it searches all fields for cards
-	unmasked     []string // the fields of UnmaskedKey
+	guessesCards bool                // it searches all fields for cards
+	unmasked     []string            // the fields of UnmaskedKey
+	namedPaths   map[string][]string // see nameOfNumber
 	hasRegex     bool
 	matchesParts bool         // it has both a regex and fields
 	everything   bool         // see masksEverything
@@ -66,7 +67,7 @@ type masking struct {
 }
 
 func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
-	m := &masking{everything: masksEverything(c), hasRegex: c["regex"] != "", unmasked: c.List(UnmaskedKey)}
+	m := &masking{everything: masksEverything(c), hasRegex: c["regex"] != "", unmasked: c.List(UnmaskedKey), namedPaths: map[string][]string{}}
 	m.matchesParts = m.hasRegex && len(c.List("fields")) > 0
 	names := c.List("patterns")
 	if len(names) == 0 && c["regex"] == "" {

@@ -20,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // The states of a wantedField.
@@ -32,8 +33,8 @@ const (
 // wantedField is a field that a transform's settings expect in its input.
 type wantedField struct {
 	*Field
-	inKey bool
-	state atomic.Int32
+	inKey, isOptional bool
+	state             atomic.Int32
 }
 
 // fieldInTopic is the key of link.had.
@@ -102,13 +103,20 @@ func (l *link) noteFields(r, entered *connect.Record) {
 			}
 		case fieldUnknown:
 			f.state.CompareAndSwap(fieldUndecided, fieldUnknown) // another chain may share f
-			if hasLostColumn(entered, l.had[in]) {
+			if hasLostColumn(entered, l.had[in]) && !f.mayVary(entered) {
 				l.warn(fmt.Sprintf("the rows of topic %.249s have lost a column, and no longer have the field %.100q, so the transform passes it "+
-					"over or takes it for null. If it was renamed, correct the name before any snapshot. Otherwise restart the connector's tasks",
-					in.topic, f.name))
+					"over or takes it for null. If it was renamed, correct the name before any snapshot. Otherwise add the name to the "+
+					"connector's setting %s", in.topic, f.name, OptionalKey))
 			}
 		}
 	}
+}
+
+// mayVary reports whether a user has said that the rows of a sink's topic differ, as after a router or an outbox in the source. In a
+// source, whose records have no stamp yet, a topic is always one table.
+func (f *wantedField) mayVary(r *connect.Record) bool {
+	_, isStamped := origin.Captured(r.Headers)
+	return f.isOptional && isStamped
 }
 
 // capturedColumns returns nil unless a record has a whole row of a captured table. A deleted row may have only its key, and the fields of

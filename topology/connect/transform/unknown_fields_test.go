@@ -127,6 +127,22 @@ func TestRenamedColumnOfUnwrappedRow(t *testing.T) {
 	}
 }
 
+// Goal: in a sink, optional.fields accepts a captured topic with several kinds of rows.
+func TestOptionalFieldOfMixedTopic(t *testing.T) {
+	stamp := []record.Header{{Key: origin.Header, Value: []byte("shop:" + origin.WhereLog + "@1.1.1")}}
+	for optional, warns := range map[string]bool{"em": false, "": true} {
+		settings := settingsOf("MaskField ; fields=em")
+		settings[transform.OptionalKey] = optional
+		chain, _ := transform.NewChain(settings, transform.BuiltIn())
+		for _, row := range []string{`{"em":"a"}`, `{"total":3}`} {
+			_, _ = chain.Apply(&connect.Record{Value: parsed(t, row), Headers: stamp})
+		}
+		if got := chain.TakeWarnings(); len(got) > 0 != warns {
+			t.Errorf("optional.fields=%s: %q", optional, got)
+		}
+	}
+}
+
 // Goal: optional.fields accepts only the names that it lists.
 func TestOptionalFields(t *testing.T) {
 	settings := settingsOf("MaskField ; fields=a.b,c,d")

@@ -54,12 +54,33 @@ func (m *masking) warnOfUnmaskedIn(v data.Value, path []string) {
 		if digits := m.digitsOf(v); digits == "" || !m.matchesNumber(digits) {
 			return
 		}
-		if name := strings.Join(path, "."); !slices.Contains(m.unmasked, name) {
+		if name, isAccepted := m.nameOfNumber(path); !isAccepted {
 			m.warn(subjectOf(name) + " has a number that fits a pattern, but MaskPattern masks only text, so it has passed unmasked. If it is " +
 				"personal data, hide it with an earlier MaskField; or Cast it to string, a float first to int64, and name it in fields, which " +
 				"changes the type of the target's column. Otherwise add its name to the connector's setting " + UnmaskedKey)
 		}
 	}
+}
+
+// nameOfNumber returns a path for a warning. The keys of an object may be data, so after a few paths that end in a field, all further ones
+// are *.FIELD, which UnmaskedKey also takes.
+func (m *masking) nameOfNumber(path []string) (name string, isAccepted bool) {
+	const pathsOfField = 3
+	if name = strings.Join(path, "."); len(path) < 2 {
+		return name, slices.Contains(m.unmasked, name)
+	}
+	anywhere := "*." + path[len(path)-1]
+	if slices.Contains(m.unmasked, name) || slices.Contains(m.unmasked, anywhere) {
+		return name, true
+	}
+	switch named := m.namedPaths[anywhere]; {
+	case slices.Contains(named, name):
+	case len(named) < pathsOfField && len(m.namedPaths) < maxWarnings:
+		m.namedPaths[anywhere] = append(named, name)
+	default:
+		name = anywhere
+	}
+	return name, false
 }
 
 // digitsOf returns a number without its sign and a fraction of zeros, or "" for anything that no pattern can match.

@@ -1,6 +1,7 @@
 package transform_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -60,6 +61,21 @@ func TestAcceptedNumbers(t *testing.T) {
 	applied(chain, parsed(t, `{"order":{"n":4111111111111111},"cards":[{"n":4111111111111111}]}`))
 	if got := chain.TakeWarnings(); len(got) != 1 || !strings.Contains(got[0], `field "cards.n"`) {
 		t.Errorf("%q", got)
+	}
+}
+
+// Goal: keys that are data give a few warnings, which one entry accepts.
+func TestNumbersBelowManyKeys(t *testing.T) {
+	for unmasked, want := range map[string]int{"": 4, "*.id": 0} {
+		settings := settingsOf("MaskPattern")
+		settings[transform.UnmaskedKey] = unmasked
+		chain, _ := transform.NewChain(settings, transform.BuiltIn())
+		for user := range 20 {
+			applied(chain, parsed(t, fmt.Sprintf(`{"users":{"u%d":{"id":4111111111111111}}}`, user)))
+		}
+		if got := chain.TakeWarnings(); len(got) != want || want > 0 && !strings.Contains(got[0], `field "*.id"`) {
+			t.Errorf("unmasked.fields=%s: %q", unmasked, got)
+		}
 	}
 }
 
