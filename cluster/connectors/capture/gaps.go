@@ -222,10 +222,8 @@ func (s *source) wanted(n Name, p *progress) bool {
 		repairsGap = s.refillsTopic(n, p)
 	}
 	mayHideColumns := len(s.settings.masks) > 0 || s.settings.Config["column.exclude.list"] != "" || s.settings.Config["transforms"] != ""
-	if p.hasRename() && mayHideColumns { // by their former names; see gapWarning
-		repairsGap = false
-	}
-	return asked && r.ID != p.Request && !r.Dismiss || repairsGap || p.NewKey && s.followsKey(n, p)
+	waitsForUser := p.hasRename() && mayHideColumns // by their former names; see gapWarning
+	return asked && r.ID != p.Request && !r.Dismiss || !waitsForUser && (repairsGap || p.NewKey && s.followsKey(n, p))
 }
 
 // dismiss carries out the requests that only clear a warning, and publishes the remaining warnings.
@@ -271,7 +269,8 @@ func (s *source) publishWarning(n Name) {
 func (s *source) gapWarning(n Name, p *progress) string {
 	command := s.command(n.String())
 	why, remedy := p.Why, "run "+command
-	switch _, there := s.ids[n]; {
+	_, there := s.ids[n]
+	switch {
 	case why == "" && !p.Stale:
 		return ""
 	case !there:
@@ -285,7 +284,7 @@ func (s *source) gapWarning(n Name, p *progress) string {
 	case p.Removed || p.Stale:
 		remedy += " to empty and refill its views and copies"
 	}
-	if p.hasRename() { // a snapshot would publish every row of a column that was hidden
+	if there && p.hasRename() { // a snapshot would publish every row of a column that was hidden
 		remedy = "first give the new name to any mask, exclusion or transform that hides the column, here and in sinks; then " + remedy
 	}
 	if why == "" {

@@ -27,5 +27,8 @@ func TestRenameIsNotRepairedUnaskedIfColumnsAreHidden(t *testing.T) {
 		if got := s.wanted(Name{}, &progress{syncState: syncState{Gap: renameGap}}); got != repairs {
 			t.Errorf("with %s: %v", key, got)
 		}
+		if !repairs && s.wanted(Name{}, &progress{syncState: syncState{Gap: renameGap, NewKey: true}}) {
+			t.Errorf("with %s, a new key has the table read", key)
+		}
 	}
 }
