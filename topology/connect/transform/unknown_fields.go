@@ -102,6 +102,9 @@ func (l *link) noteFields(r, entered *connect.Record) {
 				f.state.Store(fieldKnown)
 			}
 		case fieldUnknown:
+			if isProbe(entered) {
+				return
+			}
 			f.state.CompareAndSwap(fieldUndecided, fieldUnknown) // another chain may share f
 			if hasLostColumn(entered, l.had[in]) && !f.mayVary(entered) {
 				l.warn(fmt.Sprintf("the rows of topic %.249s have lost a column, and no longer have the field %.100q, so the transform passes it "+
@@ -110,6 +113,13 @@ func (l *link) noteFields(r, entered *connect.Record) {
 			}
 		}
 	}
+}
+
+// isProbe reports whether a record is a change without columns, with which a source learns where its transforms route a table.
+func isProbe(r *connect.Record) bool {
+	c, _ := change.Of(r.Value)
+	columns, hasRow := c.After.Tree.(data.Object)
+	return hasRow && len(columns) == 0 && c.Op == change.OpRead
 }
 
 // mayVary reports whether a user has said that the rows of a sink's topic differ, as after a router or an outbox in the source. In a
