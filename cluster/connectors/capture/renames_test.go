@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,6 +30,18 @@ func TestRenameIsNotRepairedUnaskedIfColumnsAreHidden(t *testing.T) {
 		}
 		if !repairs && s.wanted(Name{}, &progress{syncState: syncState{Gap: renameGap, NewKey: true}}) {
 			t.Errorf("with %s, a new key has the table read", key)
+		}
+	}
+}
+
+// Goal: a new key does not publish a masked column whose rename is not known yet. The control has no such column.
+func TestNewKeyOfMaskedTableWaits(t *testing.T) {
+	s := &source{settings: &Settings{Config: connect.Config{"snapshot.mode": "initial"}}}
+	s.settings.masks = []mask{{columns: regexp.MustCompile(`\.email$`)}}
+	for column, follows := range map[string]bool{"email": false, "total": true} {
+		p := &progress{syncState: syncState{NewKey: true}}
+		if p.Absent = []string{column}; s.wanted(Name{}, p) != follows {
+			t.Errorf("with %s, it follows: %v", column, !follows)
 		}
 	}
 }
