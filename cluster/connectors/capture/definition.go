@@ -121,19 +121,10 @@ func keyText(key []string) string {
 	return "(" + strings.Join(key, ", ") + ")"
 }
 
-// followsKey reports whether a table with a new key is read again without a request.
+// followsKey reports whether a table with a new key is read again without a request. The migration that changes the key may also have
+// renamed a hidden column, which only the catalog shows, and later than the log shows the key.
 func (s *source) followsKey(n Name, p *progress) bool {
 	return s.truncates() && s.truncationRisk(n) == "" && s.settings.Snapshots() && p.futile < maxFutileSnapshots && !s.hidesColumnOf(n, p)
-}
-
-// hidesColumnOf reports whether the settings mask or exclude a column that a table has or has had. The migration that changes the key may
-// also have renamed that column, which only the catalog shows, and later than the log shows the key.
-func (s *source) hidesColumnOf(n Name, p *progress) bool {
-	return slices.ContainsFunc(slices.Concat(p.Present, p.Absent), func(column string) bool {
-		masks := func(m mask) bool { return m.columns.MatchString(n.String() + "." + column) }
-		isExcluded := s.settings.Config["column.exclude.list"] != "" && !s.settings.TakesColumn(n, column) && !slices.Contains(p.Key, column)
-		return isExcluded || slices.ContainsFunc(s.settings.masks, masks)
-	})
 }
 
 // truncationRisk returns the harm of a truncation that no snapshot of the table repairs, as a clause, or "".

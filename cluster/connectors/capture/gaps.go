@@ -48,7 +48,7 @@ func (g Gap) Plus(other Gap) Gap {
 		return Gap{other.Why, removed}
 	case other.Why == foundDifferent && g.Why != "":
 		return Gap{g.Why, removed}
-	case g.Why != "" && !g.hasRename() && other.hasRename(), g.hasRename() && other.Removed && !g.Removed:
+	case g.Why != "" && g.lacksRenameOf(other), g.hasRename() && other.Removed && !g.Removed:
 		return Gap{g.Why + ", and " + other.Why, removed}
 	case strings.Contains(g.Why, topicDeleted) && other.Removed && !g.Removed: // see noteDeletion
 		return Gap{other.Why + ", and " + topicDeleted, true}
@@ -59,6 +59,16 @@ func (g Gap) Plus(other Gap) Gap {
 }
 
 func (g Gap) hasRename() bool { return strings.Contains(g.Why, Renamed) }
+
+func (g Gap) renames(column string) bool {
+	return strings.Contains(g.Why, fmt.Sprintf("column %q %s", column, Renamed))
+}
+
+// lacksRenameOf is false once a reason with renames is long, since it is stored.
+func (g Gap) lacksRenameOf(other Gap) bool {
+	const longReason = 1000
+	return other.hasRename() && !strings.Contains(g.Why, other.Why) && (!g.hasRename() || len(g.Why) < longReason)
+}
 
 // syncState records whether a topic is in sync with its table. It is stored as the Note of a source offset.
 type syncState struct {
@@ -216,14 +226,18 @@ func (s *source) compareCatalog(ctx context.Context) error {
 
 // wanted reports whether a table that was read must be read again.
 func (s *source) wanted(n Name, p *progress) bool {
-	r, asked := s.task.Snapshots[n.String()]
 	repairsGap := p.Why != "" && s.settings.Config["snapshot.mode"] == "when_needed" && p.futile < maxFutileSnapshots
 	if p.Why == topicDeleted {
 		repairsGap = s.refillsTopic(n, p)
 	}
-	mayHideColumns := len(s.settings.masks) > 0 || s.settings.Config["column.exclude.list"] != "" || s.settings.Config["transforms"] != ""
-	waitsForUser := p.hasRename() && mayHideColumns // by their former names; see gapWarning
-	return asked && r.ID != p.Request && !r.Dismiss || !waitsForUser && (repairsGap || p.NewKey && s.followsKey(n, p))
+	isAutomatic := !s.waitsForUser(p) && (repairsGap || p.NewKey && s.followsKey(n, p))
+	return p.withheld == "" && (s.isRequested(n, p) || isAutomatic)
+}
+
+// isRequested reports whether a user's request for a snapshot is still to be carried out.
+func (s *source) isRequested(n Name, p *progress) bool {
+	r, asked := s.task.Snapshots[n.String()]
+	return asked && r.ID != p.Request && !r.Dismiss
 }
 
 // dismiss carries out the requests that only clear a warning, and publishes the remaining warnings.
@@ -284,8 +298,11 @@ func (s *source) gapWarning(n Name, p *progress) string {
 	case p.Removed || p.Stale:
 		remedy += " to empty and refill its views and copies"
 	}
-	if there && p.hasRename() { // a snapshot would publish every row of a column that was hidden
-		remedy = "first give the new name to any mask, exclusion or transform that hides the column, here and in sinks; then " + remedy
+	if there && p.withheld != "" {
+		remedy = fmt.Sprintf("the settings hide the former column %q, so its snapshot waits until you give them the new name, or remove "+
+			"the former one from them if that column was dropped; then, unless you have requested it, %s", p.withheld, remedy)
+	} else if there && s.mayRevealColumn(n, p) {
+		remedy = "first give the new name to any mask, exclusion or transform that hides a renamed column, here and in sinks; then " + remedy
 	}
 	if why == "" {
 		why = "it was read again, and rows that were gone by then are still in the topic"

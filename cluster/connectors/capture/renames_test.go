@@ -45,3 +45,17 @@ func TestNewKeyOfMaskedTableWaits(t *testing.T) {
 		}
 	}
 }
+
+// Goal: an automatic snapshot whose own view shows a rename reveals nothing, and a corrected or unrelated mask holds nothing back.
+func TestRevealedColumn(t *testing.T) {
+	d := &Definition{Columns: []string{"id", "mail", "pin"}}
+	for pattern, want := range map[string]string{`\.email$`: "email", `\.e?mail$`: "", `\.mail$`: "", `\.pin$`: ""} {
+		s := &source{settings: &Settings{masks: []mask{{columns: regexp.MustCompile(pattern)}}}}
+		p := &progress{done: true}
+		p.Present, p.Absent = d.Columns, []string{"email"}
+		p.Gap = Gap{Why: `column "gone" ` + Renamed}.Plus(renameGap) // an earlier rename must not hide this one
+		if former, _ := s.revealedColumn(Name{}, p, d); former != want {
+			t.Errorf("with %s: %q", pattern, former)
+		}
+	}
+}

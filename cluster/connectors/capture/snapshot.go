@@ -18,7 +18,7 @@ import (
 // A snapshot reads the pending tables from one view, in three steps:
 //
 //	1. freeze opens the view.
-//	2. catchUp follows the log up to the view for the covered keys, and begins a new pass of each table.
+//	2. catchUp follows the log up to the view for the covered keys. Then a new pass of each table begins.
 //	3. scan reads the keys that are not covered from the view.
 //
 // Afterwards every key is in the topic as of the view's position, where the log takes over. For example, a table has
@@ -112,10 +112,21 @@ func (s *source) snapshot(ctx context.Context) error {
 		return err
 	}
 	defer view.Close()
-	if err := s.catchUp(ctx, view, names, catalog); err != nil {
+	anew, err := s.catchUp(ctx, view, names)
+	if err != nil {
+		return err
+	}
+	if names, err = s.readable(ctx, names, catalog); err != nil {
+		return err
+	}
+	if err := s.beginPasses(ctx, view, names, anew, catalog); err != nil {
 		return err
 	}
 	scans := s.publishScans(names)
+	if len(names) == 0 {
+		s.publish()
+		return nil
+	}
 	published := time.Time{}
 	for i, n := range names {
 		scans[i].started.Store(true)
@@ -212,18 +223,18 @@ func (s *source) finish(ctx context.Context, n Name) error {
 	return s.forget(ctx, p, "")
 }
 
-// catchUp brings all covered keys up to the view's position, begins a pass for each table, and waits until that is durable.
-func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *Catalog) (err error) {
+// catchUp brings all covered keys up to the view's position. It returns the tables whose snapshot cannot be resumed.
+func (s *source) catchUp(ctx context.Context, view View, names []Name) (anew map[Name]bool, err error) {
 	point := view.Point()
 	// A view lacks the transaction at its own position, so no change of that one may have been read yet.
 	if behindLog := point.At < s.at.At[0] || point.At == s.at.At[0] && s.at.At[1] > 0; behindLog {
-		return errors.New("the database shows its tables as they were before the last change in its log")
+		return nil, errors.New("the database shows its tables as they were before the last change in its log")
 	}
-	anew := map[Name]bool{} // tables whose snapshot cannot be resumed
+	anew = map[Name]bool{}
 	for _, n := range names {
 		p := s.tables.of(n)
 		if p.table, err = view.Table(ctx, n); err != nil {
-			return fmt.Errorf("snapshot of %q: %w", n, err)
+			return nil, fmt.Errorf("snapshot of %q: %w", n, err)
 		}
 		layout := layoutOf(p.table, s.ids[n])
 		requested := p.done && p.id == s.ids[n]
@@ -240,19 +251,33 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 	if point.At > s.at.At[0] {
 		if covered { // otherwise the view has everything, and the log up to it is not read
 			if err := s.follow(ctx, view); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		s.skipTo(point)
 	}
-	if err := s.queue.move(ctx, s.at); err != nil {
-		return err
-	}
-	now := s.task.Now() // the same for all tables, since all truncations precede all rows
+	return anew, s.queue.move(ctx, s.at)
+}
+
+// readable compares the tables with the view's catalog, and returns those that are not withheld.
+func (s *source) readable(ctx context.Context, names []Name, catalog *Catalog) (kept []Name, _ error) {
 	for _, n := range names {
 		if err := s.compareBeforeSnapshot(ctx, n, catalog); err != nil {
-			return err
+			return nil, err
 		}
+		if isWithheld, err := s.withholds(ctx, n, catalog.Definitions[n]); err != nil {
+			return nil, err
+		} else if !isWithheld {
+			kept = append(kept, n)
+		}
+	}
+	return kept, nil
+}
+
+// beginPasses begins a pass for each table, and waits until that is durable.
+func (s *source) beginPasses(ctx context.Context, view View, names []Name, anew map[Name]bool, catalog *Catalog) error {
+	now := s.task.Now() // the same for all tables, since all truncations precede all rows
+	for _, n := range names {
 		newKey := s.keyDiffers(s.tables[n])
 		truncate, changed := s.begin(n, anew[n], catalog)
 		if changed {
@@ -268,7 +293,7 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 		if err := s.beginPass(ctx, view, n, truncate, changed, newKey); err != nil {
 			return err
 		}
-		if err := s.noteView(ctx, n, point.At); err != nil {
+		if err := s.noteView(ctx, n, view.Point().At); err != nil {
 			return err
 		}
 	}

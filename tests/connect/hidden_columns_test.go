@@ -1,0 +1,63 @@
+//go:build integration
+
+package connect
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+// Goal: no snapshot publishes a hidden column whose rename only that snapshot finds, and the status says how to go on.
+// Method: while the connector is stopped, the column is renamed, and the table gets a reason for a snapshot.
+func TestCopiesKeepRenamedColumnHidden(t *testing.T) {
+	const rename = "ALTER TABLE t RENAME COLUMN mail TO address"
+	w := newWorld(t)
+	for name, c := range map[string]struct {
+		setting, then, says string
+		isRequested         bool
+	}{
+		"requested": {"column.mask.with.3.chars", rename, "its snapshot waits", true},
+		"excluded":  {"column.exclude.list", rename, "its snapshot waits", true},
+		"replaced": {"column.mask.with.3.chars", "CREATE TABLE n (id int PRIMARY KEY, address text, v text); INSERT INTO n SELECT * FROM t; " +
+			"DROP TABLE t; ALTER TABLE n RENAME TO t", "the new name", false},
+	} {
+		for _, s := range onBoth {
+			t.Run(s.name+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				p := w.newPipeline(t, s, s.database(t))
+				p.from.Exec(t, "CREATE TABLE t (id int PRIMARY KEY, mail text, v text); INSERT INTO t VALUES (1, 'secret', 'a')")
+				p.source = p.source.with(`snapshot.mode=when_needed table.include.list=.*\.t ` + c.setting + `=.*\.mail`)
+				path, topic := "/connectors/"+p.source["name"], p.source["topic.prefix"]+"."+p.space+".t"
+				w.create(t, p.source)
+				t.Cleanup(func() { p.call("DELETE", path, nil) })
+				await(t, func() bool {
+					_, offsets := p.call("GET", path+"/offsets", nil)
+					return strings.Contains(string(offsets), `"table/`+p.space+`/t"`)
+				}, "the snapshot")
+				p.call("PUT", path+"/stop", nil)
+				await(t, func() bool { return len(w.status(p.source["name"]).Tasks) == 0 }, "the stop")
+				if p.from.Exec(t, c.then); c.isRequested {
+					p.snapshot(report.Snapshot{Table: "t"})
+				}
+				p.call("PUT", path+"/resume", nil)
+				p.awaitTrouble(c.says, `"mail"`)
+
+				p.call("PUT", path+"/config", p.source.with(c.setting+`=.*\.address`))
+				await(t, func() bool {
+					reads := 0
+					for _, r := range w.records(t, topic, 1) {
+						if text := string(r.Value); strings.Contains(text, "secret") {
+							t.Fatalf("published: %s", text)
+						} else if strings.Contains(text, `"op":"r"`) {
+							reads++
+						}
+					}
+					return reads == 2
+				}, "the second snapshot")
+				p.awaitNoTrouble()
+			})
+		}
+	}
+}
