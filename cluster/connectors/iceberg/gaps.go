@@ -8,6 +8,9 @@ package iceberg
 //	another                         the end of the table's last route, so a single edit of a router leaves no gap
 //	the table's first for a topic   offset 0
 //
+// Setting the sink's offsets begins a new passage. A table that is accounted for only up to an earlier offset has a gap up to that start,
+// whether the user has skipped those records or other settings have led them elsewhere.
+//
 // The next commit stores the warning together with the present route. Until then, each task attempt finds the gap again.
 
 import (
@@ -41,6 +44,7 @@ type gap struct {
 	partition record.Partition
 	from, to  record.Offset
 	isCertain bool
+	isSkipped bool // it begins before the passage
 }
 
 // comparison is the result of comparing a table with the passages of a topic.
@@ -83,7 +87,7 @@ func (s *sink) compare(name iceberg.Name, ledger *table.Ledger, from *topic) (c 
 	c.isNew, c.routes = !hasTopic, map[connect.Partition][]table.Route{}
 	for _, p := range from.partitions {
 		passed := s.passages[p]
-		since := passed.since(r.id)
+		since := passed.knownSince(r.id)
 		stored, exists := ledger.Offsets[offsetKey(p)]
 		if !exists && since == 0 {
 			continue
@@ -95,7 +99,7 @@ func (s *sink) compare(name iceberg.Name, ledger *table.Ledger, from *topic) (c 
 		if len(routes) > 0 {
 			last := &routes[len(routes)-1]
 			end = max(end, record.Offset(last.End))
-			if span := passed.spanOf(last.ID); span.from <= end && !c.isNew {
+			if span := passed.spanOf(last.ID); max(span.from, passed.start.Offset) <= end && !c.isNew {
 				end = max(end, span.to)
 			}
 			last.End = int64(end)
@@ -104,8 +108,12 @@ func (s *sink) compare(name iceberg.Name, ledger *table.Ledger, from *topic) (c 
 			end = record.Offset(routes[i].End)
 			routes = slices.Delete(routes, i, i+1)
 		}
-		if end < since {
-			c.gaps = append(c.gaps, gap{p.Number, end, since, r.isTotal && has <= end})
+		// A new table lacks nothing that the topic still had, and warnOfLateStart speaks for one that gets every record.
+		if c.isNew && (!passed.start.IsLate || r.isTotal) && passed.since(r.id) <= passed.start.Offset {
+			end = since
+		}
+		if isSkipped := end < passed.start.Offset && passed.since(r.id) <= passed.start.Offset; end < since {
+			c.gaps = append(c.gaps, gap{p.Number, end, since, r.isTotal && has <= end && !isSkipped, isSkipped})
 		}
 		c.routes[p] = append(routes[max(len(routes)+1-maxTableRoutes, 0):], table.Route{ID: r.id, IsTotal: r.isTotal, End: int64(since)})
 	}
@@ -153,8 +161,11 @@ func (t *target) adopt(from *topic, c comparison) {
 	if c.gaps == nil {
 		return
 	}
-	verb, places := "may lack", []string{}
+	verb, cause, places := "may lack", "which lie before the offsets from which the sink was set to read", []string{}
 	for _, g := range c.gaps {
+		if !g.isSkipped {
+			cause = "which the sink has passed while other settings chose the tables"
+		}
 		if places = append(places, fmt.Sprintf("between offsets %d and %d of partition %d", g.from, g.to-1, g.partition)); g.isCertain {
 			verb = "lacks"
 		}
@@ -166,8 +177,7 @@ func (t *target) adopt(from *topic, c comparison) {
 	if more := len(places) - maxNamedGaps; more > 0 {
 		places = append(places[:maxNamedGaps], fmt.Sprintf("in %d more", more))
 	}
-	t.Ledger.Warn(subject, fmt.Sprintf("%s the records of topic %s %s, which the sink has passed while other settings chose the tables: %s",
-		verb, from.name, strings.Join(places, ", "), rebuildWords))
+	t.Ledger.Warn(subject, fmt.Sprintf("%s the records of topic %s %s, %s: %s", verb, from.name, strings.Join(places, ", "), cause, rebuildWords))
 }
 
 // gapSubject differs for each gap, since the user may have accepted an earlier one.
@@ -178,7 +188,7 @@ func (t *target) gapSubject(from *topic) string {
 		prefix = subjectSharedGap
 	}
 	for _, p := range from.partitions {
-		if since := t.sink.passages[p].since(r.id); since > 0 {
+		if since := t.sink.passages[p].knownSince(r.id); since > 0 {
 			parts = append(parts, p.Number, since)
 		}
 	}
@@ -238,8 +248,11 @@ func (s *sink) beginRoutes(parts []connect.Partition) {
 		t.routes = s.reach.routesOf(t.name)
 	}
 	for _, p := range slices.SortedFunc(slices.Values(parts), func(a, b connect.Partition) int { return cmp.Compare(a.Number, b.Number) }) {
+		if s.receipts != nil && s.receipts[p] == "" { // the reading is new
+			s.receipts[p] = receiptText(nil, passage{start: s.starts[p]})
+		}
 		t, passed := s.topics[p.Topic], parsePassage(s.receipts[p])
 		s.passages[p], t.partitions = passed, append(t.partitions, p)
-		t.isRerouted = t.isRerouted || slices.ContainsFunc(t.routes, func(r route) bool { return passed.since(r.id) > 0 })
+		t.isRerouted = t.isRerouted || slices.ContainsFunc(t.routes, func(r route) bool { return passed.knownSince(r.id) > 0 })
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -94,6 +95,75 @@ func (a *attempt) followAdvice(warning string) {
 	a.w.reading += "+"
 	clear(a.w.receipts)
 	clear(a.w.offsets)
+	clear(a.w.starts)
+}
+
+// setOffsets begins another reading at the ends of the partitions. isLate means that they still have their records.
+func (w *world) setOffsets(isLate bool) {
+	w.reading += "+"
+	clear(w.receipts)
+	for p, end := range w.offsets {
+		w.starts[connect.Partition{Topic: w.topic, Number: p}] = history.Start{Offset: end, IsLate: isLate}
+	}
+}
+
+// Goal: setting the offsets hides no gap, whether the table gets its next record at once, later, or never. The control has missed nothing.
+func TestGapOutlastsSettingOfOffsets(t *testing.T) {
+	const places = "may lack the records of topic orders between offsets 1 and 1 of partition 0, between offsets 0 and 0 of partition 1,"
+	for name, c := range map[string]struct {
+		usual, between []string
+		isLate         bool
+		want           string
+	}{
+		"another table":  {nil, []string{keyTables, "x"}, true, places},
+		"expired":        {nil, []string{keyTables, "x"}, false, places},
+		"another router": {exprRouter("value.to"), exprRouter("'x'"), true, places},
+		"no change":      {nil, nil, true, ""},
+	} {
+		for _, restarts := range []int{0, 2} {
+			t.Run(fmt.Sprint(name, restarts), func(t *testing.T) {
+				w, to := newWorld(t), "x"
+				if c.between == nil {
+					to = "orders"
+				}
+				a := w.start(c.usual...)
+				a.deliver(w.routedRow(0, 1, "orders"))
+				a = a.restart(c.between...)
+				a.deliver(w.routedRow(0, 2, to), w.routedRow(1, 3, to))
+				w.setOffsets(c.isLate)
+				for range restarts + 1 {
+					a = a.restart(c.usual...)
+					a.expectOf("orders", c.want)
+				}
+				a.deliver(w.routedRow(0, 4, "orders"))
+				a = a.restart(c.usual...)
+				if warning := a.expectOf("orders", c.want); c.want != "" {
+					a.followAdvice(warning)
+					a = a.restart(c.usual...)
+					a.deliver(w.routedRow(0, 1, "orders"), w.routedRow(1, 3, "orders"))
+					a.restart(c.usual...).expectOf("orders", "")
+				}
+			})
+		}
+	}
+}
+
+// Goal: if records name the tables, also one that is created long after a late start warns, and none after a start at the oldest record.
+func TestRoutedTableAfterStart(t *testing.T) {
+	for isLate, want := range map[bool]string{true: "may lack the records", false: ""} {
+		w, router := newWorld(t), exprRouter("value.to")
+		w.offsets[0], w.offsets[1] = 7, 9
+		w.setOffsets(isLate)
+		a := w.start(router...)
+		a.deliver(w.routedRow(0, 1, "first"))
+		a = a.restart(router...)
+		a.deliver(w.routedRow(0, 2, "second"), w.routedRow(1, 3, "first"))
+		a = a.restart(router...)
+		if all := strings.Join(a.Warnings(), "\n"); !strings.Contains(all, want) || strings.Contains(all, "test.second") != isLate {
+			t.Errorf("late: %v, warnings: %s", isLate, all)
+		}
+		a.restart(append(router, keyDismissed, "none"+a.gapIDs())...).expectWarning("")
+	}
 }
 
 // Goal: an upserted table warns of missed changes. An acceptance covers no later gap, and a truncation ends the warning for good.
@@ -196,7 +266,7 @@ func TestLateStartOfRoutedTable(t *testing.T) {
 			a := w.start(c.before...)
 			a.deliver(w.routedRow(0, 1, "orders"))
 			a = a.restart(c.after...)
-			a.Passed(map[string]bool{"orders": true})
+			a.Starts(map[connect.Partition]history.Start{{Topic: "orders"}: {Offset: 1, IsLate: true}})
 			a.deliver(w.routedRow(0, 2, "x"))
 			a.restart(c.after...).expectOf("x", c.want)
 			w.expectNumbers("x", "(2)")
@@ -222,7 +292,7 @@ func TestRebuildCoversSiblings(t *testing.T) {
 	a := w.start(keyTables, "t1")
 	a.deliver(w.routedRow(0, 1, "orders"))
 	a = a.restart(both...)
-	a.Passed(map[string]bool{"orders": true})
+	a.Starts(map[connect.Partition]history.Start{{Topic: "orders"}: {Offset: 1, IsLate: true}})
 	a.deliver(w.routedRow(0, 2, "orders"))
 	a.followAdvice(a.expectOf("t2", rebuildWords))
 	a = a.restart(both...)
@@ -261,10 +331,10 @@ func TestSharedGap(t *testing.T) {
 
 // Goal: any receipt parses, and keeps its passage when a table's commit is added. Method: fuzzing.
 func FuzzReceipt(f *testing.F) {
-	f.Add(receiptText(nil, passage{9, []span{{1, 4, 9}, {2, 0, 4}}}))
+	f.Add(receiptText(nil, passage{history.Start{Offset: 3, IsLate: true}, 9, []span{{1, 4, 9}, {2, 0, 4}}}))
 	f.Fuzz(func(t *testing.T, text string) {
-		before, after := parsePassage(text), parsePassage(withReceipt(text, receipt{Table: "t"}))
-		if after.end != before.end || !slices.Equal(after.spans, before.spans[:len(after.spans)]) {
+		before, after := parsePassage(text), parsePassage(withReceipt(text, receipt{Table: "t"}, true))
+		if after.end != before.end || after.start.Offset != before.start.Offset || !slices.Equal(after.spans, before.spans[:len(after.spans)]) {
 			t.Errorf("%v became %v", before, after)
 		}
 	})

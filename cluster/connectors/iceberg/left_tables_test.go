@@ -227,7 +227,7 @@ func TestLeftTablesOfExternalCatalog(t *testing.T) {
 	clear(w.receipts)
 	search(nil, "sales.other", `"sales.orders" is no longer written`)
 	search(nil, "crm.orders", "")
-	w.receipts[w.record(0, "", "").Place.Partition] = withReceipt("", receiptOf(moved, w.tables[moved].Metadata, 1))
+	w.receipts[w.record(0, "", "").Place.Partition] = withReceipt("", receiptOf(moved, w.tables[moved].Metadata, 1), true)
 	search(nil, "crm.orders", `"sales.orders" is no longer written`)
 	w.cluster = "two"
 	search(nil, "sales.other", "")

@@ -4,7 +4,7 @@ package iceberg
 // emptied, since its topic may no longer have all rows. It warns instead:
 //
 //	the reading is new, because    the table warns
-//	a user has set the offsets     at the first record that it gets again; offsets that are set unchanged accept the table as it is
+//	a user has set the offsets     at the first record that it gets again; at once if they are beyond its own; see gaps.go
 //	the topic was created again    at once, if it is upserted: nothing will delete the rows of the former topic
 //
 // If compaction or retention has left no record to get again, the task warns of lost tombstones; see FormerEnd. The table
@@ -91,8 +91,8 @@ func (t *target) dropFormerTopics() {
 	}
 }
 
-// Passed implements history.LateStarter.
-func (s *sink) Passed(topics map[string]bool) { s.passed = topics }
+// Starts implements history.LateStarter.
+func (s *sink) Starts(starts map[connect.Partition]history.Start) { s.starts = starts }
 
 // routedTopics returns the topics whose earlier records have gone to tables that the settings still can name.
 func (s *sink) routedTopics() map[string]bool {
@@ -117,8 +117,12 @@ func (t *target) warnOfLateStart(from *topic) {
 	if t.Ledger.Warnings[t.gapSubject(from)] != "" {
 		return
 	}
-	if isUsual := !r.isTotal && t.sink.routed[from.name]; t.sink.passed[from.name] && !isUsual {
+	hasPassed := slices.ContainsFunc(from.partitions, func(p connect.Partition) bool { return t.sink.starts[p].IsLate })
+	if isUsual := !r.isTotal && t.sink.routed[from.name]; hasPassed && !isUsual {
 		t.Ledger.Warn(subjectLate+from.name, fmt.Sprintf("was begun after the sink's offsets had passed records of topic %s, and lacks their "+
 			"rows, if they had any: %s", from.name, rebuildWords))
 	}
 }
+
+// isLate reports whether a table has a warning of its own that it has begun after records of a topic.
+func (t *target) isLate(from *topic) bool { return t.Ledger.Warnings[subjectLate+from.name] != "" }

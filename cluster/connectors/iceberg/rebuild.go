@@ -57,6 +57,10 @@ func (t *target) planRebuild() rebuild {
 			if !feeds && open != nil && slices.Contains(open.topics, from.name) {
 				_, feeds = from.routeTo(name)
 			}
+			if !feeds { // the table may have been dropped since
+				mayHave, isCertain := s.hasFed(from, name)
+				feeds = isCertain || mayHave && name == t.Name
+			}
 			if !feeds {
 				continue
 			}

@@ -2,7 +2,8 @@ package iceberg
 
 // The sink's own offsets pass a record once a table has it. If that table is then dropped while no task runs, or its catalog is restored,
 // the table's offsets go with it, and a new table would lack the earlier records. So each partition's committed offset has a receipt of
-// the latest commits that had its records. The same text has the partition's passage; see routes.go.
+// the latest commits that had its records. The same text has the partition's passage and its roster; see routes.go and
+// roster.go.
 
 import (
 	"bytes"
@@ -11,11 +12,14 @@ import (
 	"encoding/json"
 	"hash/crc32"
 	"slices"
+	"strings"
 
-	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 )
+
+// maxReceiptsBytes bounds the part of the text that has the receipts and the passage.
+const maxReceiptsBytes = 600
 
 // receipt is stored.
 type receipt struct {
@@ -31,8 +35,21 @@ func receiptOf(name iceberg.Name, m *iceberg.Metadata, sequence int64) receipt {
 
 func (r receipt) name() iceberg.Name { return iceberg.Name{Namespace: r.Namespace, Table: r.Table} }
 
+func cutRoster(text string) (before, roster string) {
+	before, roster, _ = strings.Cut(text, rosterSeparator)
+	return before, roster
+}
+
+func joinRoster(before, roster string) string {
+	if roster == "" {
+		return before
+	}
+	return before + rosterSeparator + roster
+}
+
 // splitReceipt returns the JSON of the receipts, and the passage that follows it after a line break.
 func splitReceipt(text string) (receipts, passage []byte) {
+	text, _ = cutRoster(text)
 	decoded, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
 		return nil, nil
@@ -48,7 +65,8 @@ func parseReceipts(text string) (all []receipt) {
 	return all
 }
 
-// parsePassage reads varints: the end, and for each span its route, its start, and how far before the end it ends.
+// parsePassage reads varints: the end; for each span its route, its start, and how far before the end it ends; and unless the reading
+// has begun at 0, twice that offset, plus 1 if it was late.
 func parsePassage(text string) (p passage) {
 	_, rest := splitReceipt(text)
 	var numbers []int64
@@ -59,14 +77,18 @@ func parsePassage(text string) (p passage) {
 		return p
 	}
 	p.end = record.Offset(numbers[0])
-	for n := numbers[1:]; len(n) >= 3; n = n[3:] {
+	n := numbers[1:]
+	for ; len(n) >= 3; n = n[3:] {
 		p.spans = append(p.spans, span{uint32(n[0]), record.Offset(n[1]), max(p.end-record.Offset(n[2]), 0)})
+	}
+	if len(n) == 1 {
+		p.start.Offset, p.start.IsLate = record.Offset(n[0]/2), n[0]%2 == 1
 	}
 	return p
 }
 
 func (p passage) appendTo(dst []byte) []byte {
-	if p.end == 0 {
+	if p.end == 0 && p.start.Offset == 0 {
 		return dst
 	}
 	dst = binary.AppendVarint(append(dst, '\n'), int64(p.end))
@@ -75,13 +97,28 @@ func (p passage) appendTo(dst []byte) []byte {
 			dst = binary.AppendVarint(dst, n)
 		}
 	}
-	return dst
+	if p.start.Offset == 0 {
+		return dst
+	} else if p.start.IsLate {
+		return binary.AppendVarint(dst, 2*int64(p.start.Offset)+1)
+	}
+	return binary.AppendVarint(dst, 2*int64(p.start.Offset))
 }
 
-// withReceipt puts a receipt first.
-func withReceipt(text string, r receipt) string {
+// withPassage replaces the passage.
+func withPassage(text string, p passage) string {
+	_, roster := cutRoster(text)
+	return joinRoster(receiptText(parseReceipts(text), p), roster)
+}
+
+// withReceipt puts a receipt first, and adds its table to the roster if isListed is set.
+func withReceipt(text string, r receipt, isListed bool) string {
+	_, roster := cutRoster(text)
+	if isListed {
+		roster = withTable(roster, r.name())
+	}
 	others := slices.DeleteFunc(parseReceipts(text), func(other receipt) bool { return other.name() == r.name() })
-	return receiptText(slices.Insert(others, 0, r), parsePassage(text))
+	return joinRoster(receiptText(slices.Insert(others, 0, r), parsePassage(text)), roster)
 }
 
 // receiptText drops what has no room: the spans of all but a few former routes, the older receipts, and then the other spans. The loss of
@@ -93,7 +130,7 @@ func receiptText(all []receipt, p passage) string {
 		hasSpareSpan := former >= 0 && len(p.spans)-former > keptFormerSpans
 		encoded, _ := json.Marshal(all) // these types cannot fail
 		switch text := base64.RawURLEncoding.EncodeToString(p.appendTo(encoded)); {
-		case len(text) <= history.MaxReceiptBytes:
+		case len(text) <= maxReceiptsBytes:
 			return text
 		case len(all) > 1 && !hasSpareSpan || len(p.spans) == 0:
 			all = all[:len(all)-1]

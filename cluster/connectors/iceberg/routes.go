@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -42,6 +43,7 @@ type span struct {
 
 // passage is what the sink has passed of a partition. Only records that have reached the sink count.
 type passage struct {
+	start history.Start // of the reading. Nothing is known of earlier offsets, since a user may have set it
 	end   record.Offset // after the last of those
 	spans []span        // those of the present routes first
 }
@@ -111,9 +113,13 @@ func (p passage) since(route uint32) record.Offset {
 	return p.end
 }
 
+// knownSince is like since, but not before the start of the reading.
+func (p passage) knownSince(route uint32) record.Offset { return max(p.since(route), p.start.Offset) }
+
 // extended adds that the records in [first, end) were passed under some routes. After a crash or a fork, first may be before p.end.
 func (p passage) extended(routes []route, first, end record.Offset) passage {
-	next := passage{end: end}
+	next := passage{start: p.start, end: end}
+	next.start.Offset = min(p.start.Offset, first)
 	add := func(s span) {
 		if len(next.spans) < maxSpans && !slices.ContainsFunc(next.spans, func(other span) bool { return other.route == s.route }) {
 			next.spans = append(next.spans, s)
@@ -142,7 +148,7 @@ func (s *sink) notePassed(held map[connect.Partition]record.Offset) {
 			end = a.end
 		}
 		if s.receipts != nil && end > max(a.first, a.noted) {
-			s.receipts[p] = receiptText(parseReceipts(s.receipts[p]), s.passages[p].extended(s.topics[p.Topic].routes, a.first, end))
+			s.receipts[p] = withPassage(s.receipts[p], s.passages[p].extended(s.topics[p.Topic].routes, a.first, end))
 			a.noted = end
 		}
 	}

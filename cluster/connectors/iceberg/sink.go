@@ -50,7 +50,7 @@ type sink struct {
 	keyReading string
 
 	readings, receipts map[connect.Partition]string
-	passed             map[string]bool               // the topics whose earlier records a new table lacks
+	starts             map[connect.Partition]history.Start
 	routed             map[string]bool               // routedTopics at Open
 	passages           map[connect.Partition]passage // of the receipts at Open
 	topics             map[string]*topic
@@ -70,7 +70,7 @@ type topic struct {
 
 	partitions []connect.Partition
 	routes     []route
-	isRerouted bool // the sink has passed records without one of those
+	isRerouted bool // the sink has passed or skipped records without one of those
 }
 
 var (

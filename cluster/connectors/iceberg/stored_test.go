@@ -5,9 +5,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/state/objectstore"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -17,7 +19,11 @@ import (
 const (
 	sampleFolder = "../../../tests/stored/testdata/iceberg-sink-1"
 	receiptFile  = "receipt.txt"
+	// routedReceiptFile has a passage and a roster too.
+	routedReceiptFile = "routed-receipt.txt"
 )
+
+var samplePassage = passage{start: history.Start{Offset: 3, IsLate: true}, end: 9, spans: []span{{1, 4, 9}, {2, 0, 4}}}
 
 var sampleTo = flag.String("write-sample", "", "write a table of this build into this new folder")
 
@@ -38,6 +44,8 @@ func writeSample(t *testing.T, folder string) {
 	a.deliver(second...)
 	must(t, os.Mkdir(folder, 0o755))
 	must(t, os.WriteFile(filepath.Join(folder, receiptFile), []byte(w.receipts[second[0].Place.Partition]), 0o644))
+	routed := withReceipt(receiptText(nil, samplePassage), receipt{Namespace: orders.Namespace, Table: orders.Table}, true)
+	must(t, os.WriteFile(filepath.Join(folder, routedReceiptFile), []byte(routed), 0o644))
 	for _, key := range w.store.Keys() {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(folder, key)), 0o755))
 		must(t, os.WriteFile(filepath.Join(folder, key), w.object(root+key), 0o644))
@@ -84,4 +92,14 @@ func TestStoredTable(t *testing.T) {
 	delete(w.tables, orders)
 	_, err := w.open("node")
 	expectError(t, err, connect.ErrFatal, "was dropped")
+}
+
+// Goal: every later build reads the passage and the roster of the first format.
+func TestStoredPassageAndRoster(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(sampleFolder, routedReceiptFile))
+	must(t, err)
+	_, encoded := cutRoster(string(text))
+	if p, r := parsePassage(string(text)), parseRoster(encoded); !reflect.DeepEqual(p, samplePassage) || !r.has(orders) || len(r.hashes) != 1 {
+		t.Errorf("passage %+v, roster %+v", p, r)
+	}
 }

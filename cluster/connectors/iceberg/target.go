@@ -118,7 +118,8 @@ func modeName(upsert bool) string {
 
 func (t *target) noteReceipt(p connect.Partition) {
 	if t.sink.receipts != nil {
-		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence))
+		hasRows := len(t.topics) > 0
+		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence), hasRows)
 	}
 }
 
@@ -151,6 +152,9 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 	if !at.isHeld {
 		if t.checkRoute(at.topic); t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
 			t.warnOfLateStart(at.topic)
+		}
+		if isFirstRow := t.Ledger.Snapshot == 0 || len(t.topics) == 0; isFirstRow && !t.isLate(at.topic) {
+			t.warnIfDropped()
 		}
 		t.hold(at, r.Place.Offset)
 	}

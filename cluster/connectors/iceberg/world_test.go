@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/cell"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/datafile"
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/manifest"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -43,6 +44,7 @@ type world struct {
 	inputs   map[string]int // the tasks of the topics; nil: task 0 has topic
 	task     int
 	receipts map[connect.Partition]string
+	starts   map[connect.Partition]history.Start
 	offsets  map[record.Partition]record.Offset
 
 	// onCommit may fail a commit, before or after it calls apply.
@@ -65,6 +67,7 @@ func newWorld(t testing.TB) *world {
 		t: t, states: mem.NewStates(), tables: map[iceberg.Name]*iceberg.Table{}, cluster: "one", reading: "a", topic: "orders",
 		now: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), info: connect.TopicInfo{ID: "id", Partitions: partitions},
 		receipts: map[connect.Partition]string{}, offsets: map[record.Partition]record.Offset{},
+		starts: map[connect.Partition]history.Start{},
 	}
 	w.store = &objectstoretest.Memory{Now: func() time.Time { return w.now }}
 	return w
@@ -198,6 +201,7 @@ func (w *world) open(node string, settings ...string) (*attempt, error) {
 	}
 	a.Readings(readings)
 	a.Receipts(w.receipts)
+	a.Starts(w.starts)
 	return a, a.Open(w.t.Context(), slices.Collect(maps.Keys(readings)))
 }
 

@@ -37,20 +37,26 @@ type RowKeeper interface {
 
 // LateStarter is a connect.Bookkeeper that warns if it begins a target after the sink has passed records.
 type LateStarter interface {
-	// Passed is called before Open, after Receipts, with the topics in which the sink continues after the start of a partition.
-	Passed(topics map[string]bool)
+	// Starts is called before Open, after Receipts.
+	Starts(map[connect.Partition]Start)
+}
+
+// Start is where a sink continues in a partition.
+type Start struct {
+	Offset record.Offset
+	IsLate bool // the partition has earlier records
 }
 
 // ReceiptKeeper is a connect.Bookkeeper that can tell from a short text whether its target still has what it has written. The text is
 // committed with a partition's offset, and ends with its reading: when a user sets the offset, or the topic is recreated.
 type ReceiptKeeper interface {
 	// Receipts is called before Open with the committed receipts. The plugin updates the map in its methods, at the latest when it reports
-	// records as durable. A receipt has at most MaxReceiptBytes characters of base64url.
+	// records as durable. A receipt has at most MaxReceiptBytes characters, of base64url and dots.
 	Receipts(map[connect.Partition]string)
 }
 
 // MaxReceiptBytes leaves room for the rest of an offset's metadata.
-const MaxReceiptBytes = 600
+const MaxReceiptBytes = 2900
 
 // Boundary returns the first offset, from the given one on, at which a leader epoch or the log ends.
 func (l Log) Boundary(from record.Offset) (at record.Offset, err error) {

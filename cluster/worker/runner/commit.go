@@ -38,7 +38,7 @@ import (
 const (
 	// keepTime is the retention of a sink's offsets. It overrides the time after which a group without members loses them.
 	keepTime = 100 * 365 * 24 * time.Hour
-	// commitParts keeps a commit far below group.MaxCommitBytes.
+	// commitParts keeps a commit of short notes far below group.MaxCommitBytes.
 	commitParts = 2000
 )
 
@@ -140,7 +140,9 @@ func (s *taskEnv) committed(ctx context.Context, name string, parts []broker.Com
 
 // store commits as an admin tool does. It omits offsets of partitions that do not exist. expiresMs is as in broker.CommitGroup.
 func (s *taskEnv) store(ctx context.Context, name string, offsets []broker.CommitOffset, expiresMs int64) error {
-	for some := range slices.Chunk(offsets, commitParts) {
+	for len(offsets) > 0 {
+		some := offsets[:min(fitInCommit(name, offsets), commitParts)]
+		offsets = offsets[len(some):]
 		if err := requestNoResult(ctx, s, func(deadline time.Time, done func(error)) {
 			c := broker.CommitGroup{Who: s.who, Group: name, Generation: group.NoGeneration, Offsets: some, ExpiresMs: expiresMs, Deadline: deadline}
 			s.Port.CommitGroup(c, func(errs []error) {
@@ -242,11 +244,11 @@ func (k *sink) publishReadings(ctx context.Context) error {
 		keeper.Receipts(k.receipts)
 	}
 	if starter, ok := b.(history.LateStarter); ok {
-		passed := map[string]bool{}
+		starts := map[connect.Partition]history.Start{}
 		for _, p := range k.parts {
-			passed[p.topic.Name] = passed[p.topic.Name] || !p.atStart
+			starts[p.name()] = history.Start{Offset: p.next, IsLate: !p.atStart}
 		}
-		starter.Passed(passed)
+		starter.Starts(starts)
 	}
 	return nil
 }
@@ -284,7 +286,7 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 		}
 		p.stored = now
 		if k.receipts != nil {
-			p.receipt = k.receipts[p.name()]
+			p.takeReceipt(k.receipts[p.name()])
 		}
 		n, ours := noteOf(now)
 		offsetDiffers := max(now.Offset, 0) != p.durable

@@ -14,6 +14,8 @@ import (
 const (
 	// maxIncidentBytes keeps a note below the 4096 bytes of an offset's metadata. Further warnings end with their attempt.
 	maxIncidentBytes = 3000
+	// maxTextBytes bounds the incidents and the receipt together.
+	maxTextBytes = 3600
 	// incidentInterval is the least time between the commits for one subject.
 	incidentInterval = time.Minute
 )
@@ -43,7 +45,7 @@ func (k *sink) keepIncident(subject, warning string) {
 	maps.Copy(all, k.recentIncidents(p))
 	k.reported[id], all[id] = now, incident{k.shown([]string{warning})[0], now.Unix()}
 	text, _ := json.Marshal(all) // these types cannot fail
-	if encoded := base64.RawURLEncoding.EncodeToString(text); len(encoded) <= maxIncidentBytes {
+	if encoded := base64.RawURLEncoding.EncodeToString(text); len(encoded) <= min(maxIncidentBytes, maxTextBytes-len(p.receipt)) {
 		p.incidents = encoded
 		_ = k.commit(k.calls, false) // the next commit repeats it, and reports a lasting error
 	}
@@ -63,4 +65,11 @@ func (k *sink) earlierIncidents() (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// takeReceipt lets the incidents give way to a receipt that has grown. Those that recur are stored again, as far as they fit.
+func (p *part) takeReceipt(receipt string) {
+	if p.receipt = receipt; len(receipt)+len(p.incidents) > maxTextBytes {
+		p.incidents = ""
+	}
 }

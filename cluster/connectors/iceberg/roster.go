@@ -1,0 +1,121 @@
+package iceberg
+
+// Records may name far more tables than a partition has receipts for. So its text ends with a roster: a hash of the name of each table
+// that has got its rows. A table that is in a roster and has no rows was dropped, and warns when a record creates it again.
+//
+// A roster that outgrows its room drops the last bit of each hash. It may then mistake a new table for an earlier one, but misses none.
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+)
+
+const (
+	// rosterSeparator precedes the roster in a partition's text.
+	rosterSeparator = "."
+	maxRosterBytes  = history.MaxReceiptBytes - maxReceiptsBytes - len(rosterSeparator)
+	hashBits        = 32
+	// certainOdds is how many new tables a roster must tell apart for each mistake, so that its finding counts as certain.
+	certainOdds = 5000
+)
+
+// roster is stored as a byte for the shift, and a varint for the distance of each hash from the one before.
+type roster struct {
+	shift  uint8    // the bits that each hash has lost
+	hashes []uint32 // ascending
+}
+
+func parseRoster(text string) (r roster) {
+	rest, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(rest) == 0 || rest[0] > hashBits {
+		return r
+	}
+	r.shift, rest = rest[0], rest[1:]
+	var hash uint64
+	for distance, size := binary.Uvarint(rest); size > 0; distance, size = binary.Uvarint(rest) {
+		if hash += distance; distance>>hashBits > 0 || hash>>hashBits > 0 {
+			break
+		}
+		r.hashes, rest = append(r.hashes, uint32(hash)), rest[size:]
+	}
+	return r
+}
+
+func (r roster) String() string {
+	encoded, last := []byte{r.shift}, uint32(0)
+	for _, hash := range r.hashes {
+		encoded, last = binary.AppendUvarint(encoded, uint64(hash-last)), hash
+	}
+	return base64.RawURLEncoding.EncodeToString(encoded)
+}
+
+func (r roster) hashOf(name iceberg.Name) uint32 {
+	sum := sha256.Sum256([]byte(name.String()))
+	return binary.BigEndian.Uint32(sum[:]) >> r.shift
+}
+
+func (r roster) has(name iceberg.Name) bool {
+	_, found := slices.BinarySearch(r.hashes, r.hashOf(name))
+	return found
+}
+
+func (r roster) isCertain() bool { return uint64(len(r.hashes))*certainOdds <= 1<<(hashBits-r.shift) }
+
+// withTable adds a table to the text of a roster.
+func withTable(text string, name iceberg.Name) string {
+	r := parseRoster(text)
+	hash := r.hashOf(name)
+	at, found := slices.BinarySearch(r.hashes, hash)
+	if found {
+		return text
+	}
+	r.hashes = slices.Insert(r.hashes, at, hash)
+	for text = r.String(); len(text) > maxRosterBytes; text = r.String() {
+		for i := range r.hashes {
+			r.hashes[i] >>= 1
+		}
+		r.shift, r.hashes = r.shift+1, slices.Compact(r.hashes)
+	}
+	return text
+}
+
+const (
+	subjectDropped = "dropped"
+	// subjectMaybeDropped is shared, since a full roster may suspect every new table.
+	subjectMaybeDropped = subjectSharedGap + "dropped"
+)
+
+// hasFed reports whether a topic that still leads to a table is known to have given it rows, or may have.
+func (s *sink) hasFed(from *topic, name iceberg.Name) (mayHave, isCertain bool) {
+	if _, leads := from.routeTo(name); !leads {
+		return false, false
+	}
+	for _, p := range from.partitions {
+		_, encoded := cutRoster(s.receipts[p])
+		if r := parseRoster(encoded); r.has(name) {
+			mayHave, isCertain = true, isCertain || r.isCertain()
+		}
+	}
+	return mayHave, isCertain
+}
+
+// warnIfDropped is for a table that gets its first rows.
+func (t *target) warnIfDropped() {
+	isSuspected := false
+	for _, from := range t.sink.topics {
+		mayHave, isCertain := t.sink.hasFed(from, t.Name)
+		if isSuspected = isSuspected || mayHave; isCertain {
+			t.Ledger.Warn(subjectDropped, "was dropped and has been created again, so it lacks its earlier rows: "+rebuildWords)
+			return
+		}
+	}
+	if isSuspected {
+		t.Ledger.Warn(subjectMaybeDropped, "may have been dropped and created again; the sink has written too many tables to be sure. "+
+			"If so, it lacks its earlier rows: "+rebuildWords)
+	}
+}
