@@ -177,7 +177,8 @@ func (t *target) adopt(from *topic, c comparison) {
 	if more := len(places) - maxNamedGaps; more > 0 {
 		places = append(places[:maxNamedGaps], fmt.Sprintf("in %d more", more))
 	}
-	t.Ledger.Warn(subject, fmt.Sprintf("%s the records of topic %s %s, %s: %s", verb, from.name, strings.Join(places, ", "), cause, rebuildWords))
+	where := strings.Join(places, ", ")
+	t.Ledger.Warn(subject, fmt.Sprintf("%s the records of topic %s %s, %s: %s", verb, from.name, where, cause, rebuildWords))
 }
 
 // gapSubject differs for each gap, since the user may have accepted an earlier one.
