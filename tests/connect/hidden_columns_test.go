@@ -12,16 +12,22 @@ import (
 // Goal: no snapshot publishes a hidden column whose rename only that snapshot finds, and the status says how to go on.
 // Method: while the connector is stopped, the column is renamed, and the table gets a reason for a snapshot.
 func TestCopiesKeepRenamedColumnHidden(t *testing.T) {
-	const rename = "ALTER TABLE t RENAME COLUMN mail TO address"
+	const (
+		mask    = "column.mask.with.3.chars"
+		rename  = "ALTER TABLE t RENAME COLUMN mail TO address"
+		replace = "CREATE TABLE n (id int PRIMARY KEY, address text, v text); INSERT INTO n SELECT * FROM t; DROP TABLE t; " +
+			"ALTER TABLE n RENAME TO t"
+	)
 	w := newWorld(t)
 	for name, c := range map[string]struct {
-		setting, then, says string
-		isRequested         bool
+		setting, then string
+		isRequested   bool
 	}{
-		"requested": {"column.mask.with.3.chars", rename, "its snapshot waits", true},
-		"excluded":  {"column.exclude.list", rename, "its snapshot waits", true},
-		"replaced": {"column.mask.with.3.chars", "CREATE TABLE n (id int PRIMARY KEY, address text, v text); INSERT INTO n SELECT * FROM t; " +
-			"DROP TABLE t; ALTER TABLE n RENAME TO t", "the new name", false},
+		"renamed":                {mask, rename, true},
+		"excluded":               {"column.exclude.list", rename, true},
+		"its name is reused":     {mask, rename + "; ALTER TABLE t ADD mail text", true},
+		"replaced":               {mask, replace, false},
+		"replaced and requested": {mask, replace, true},
 	} {
 		for _, s := range onBoth {
 			t.Run(s.name+"/"+name, func(t *testing.T) {
@@ -42,9 +48,9 @@ func TestCopiesKeepRenamedColumnHidden(t *testing.T) {
 					p.snapshot(report.Snapshot{Table: "t"})
 				}
 				p.call("PUT", path+"/resume", nil)
-				p.awaitTrouble(c.says, `"mail"`)
+				p.awaitTrouble(`lost the hidden columns ["mail"] and gained ["address"]`)
 
-				p.call("PUT", path+"/config", p.source.with(c.setting+`=.*\.address`))
+				p.call("PUT", path+"/config", p.source.with(c.setting+`=.*\.(mail|address)`))
 				await(t, func() bool {
 					reads := 0
 					for _, r := range w.records(t, topic, 1) {
@@ -59,5 +65,24 @@ func TestCopiesKeepRenamedColumnHidden(t *testing.T) {
 				p.awaitNoTrouble()
 			})
 		}
+	}
+}
+
+// Goal: a hidden column that is published under another name of its table causes a warning. The control is another new table.
+func TestCopiesWarnOfRenamedTableWithHiddenColumn(t *testing.T) {
+	w := newWorld(t)
+	for _, s := range onBoth {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			p := w.newPipeline(t, s, s.database(t))
+			p.from.Exec(t, "CREATE TABLE t (id int PRIMARY KEY, mail text); INSERT INTO t VALUES (1, 'secret')")
+			p.source = p.source.with(`column.exclude.list=.*\.t\.mail`)
+			p.begin()
+			p.from.Exec(t, "CREATE TABLE other (id int PRIMARY KEY, mail text, v text); INSERT INTO other VALUES (1, 'a', 'b')")
+			p.awaitEqual("other")
+			p.awaitNoTrouble()
+			p.from.Exec(t, "ALTER TABLE t RENAME TO former")
+			p.awaitTrouble(`.former" has the same columns as`, `["mail"]`)
+		})
 	}
 }

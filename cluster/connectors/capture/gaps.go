@@ -35,40 +35,47 @@ type Catalog struct {
 type Gap struct {
 	Why     string `json:"why,omitempty"`     // a clause, such as "a partition was attached"
 	Removed bool   `json:"removed,omitempty"` // a snapshot needs a truncation, as after rows were deleted or got other keys
+	// FormerNames are those of renamed columns, each followed by nameEnd. A list would keep gaps from being compared.
+	FormerNames string `json:"former_names,omitempty"`
 }
 
-// Renamed follows a column's name in the Gap.Why of its rename.
-const Renamed = "had another name"
+const (
+	// renamed follows a column's name in the Gap.Why of its rename.
+	renamed = "had another name"
+	// nameEnd is in no name of a column.
+	nameEnd = "\x00"
+)
 
 // Plus merges two gaps. It keeps the reason that needs more repair, or else the first, and any rename. foundDifferent gives way to any
 // other reason, since a later comparison may clear it.
 func (g Gap) Plus(other Gap) Gap {
+	sum := g.plusReason(other)
+	sum.FormerNames = g.FormerNames
+	for name := range strings.SplitAfterSeq(other.FormerNames, nameEnd) {
+		if !strings.Contains(nameEnd+sum.FormerNames, nameEnd+name) {
+			sum.FormerNames += name
+		}
+	}
+	return sum
+}
+
+func (g Gap) plusReason(other Gap) Gap {
 	switch removed := g.Removed || other.Removed; {
 	case g.Why == foundDifferent && other.Why != "":
-		return Gap{other.Why, removed}
+		return Gap{Why: other.Why, Removed: removed}
 	case other.Why == foundDifferent && g.Why != "":
-		return Gap{g.Why, removed}
-	case g.Why != "" && g.lacksRenameOf(other), g.hasRename() && other.Removed && !g.Removed:
-		return Gap{g.Why + ", and " + other.Why, removed}
+		return Gap{Why: g.Why, Removed: removed}
+	case g.Why != "" && !g.hasRename() && other.hasRename(), g.hasRename() && other.Removed && !g.Removed:
+		return Gap{Why: g.Why + ", and " + other.Why, Removed: removed}
 	case strings.Contains(g.Why, topicDeleted) && other.Removed && !g.Removed: // see noteDeletion
-		return Gap{other.Why + ", and " + topicDeleted, true}
+		return Gap{Why: other.Why + ", and " + topicDeleted, Removed: true}
 	case g.Why == "", other.Removed && !g.Removed:
 		return other
 	}
 	return g
 }
 
-func (g Gap) hasRename() bool { return strings.Contains(g.Why, Renamed) }
-
-func (g Gap) renames(column string) bool {
-	return strings.Contains(g.Why, fmt.Sprintf("column %q %s", column, Renamed))
-}
-
-// lacksRenameOf is false once a reason with renames is long, since it is stored.
-func (g Gap) lacksRenameOf(other Gap) bool {
-	const longReason = 1000
-	return other.hasRename() && !strings.Contains(g.Why, other.Why) && (!g.hasRename() || len(g.Why) < longReason)
-}
+func (g Gap) hasRename() bool { return strings.Contains(g.Why, renamed) }
 
 // syncState records whether a topic is in sync with its table. It is stored as the Note of a source offset.
 type syncState struct {
@@ -101,6 +108,8 @@ type syncState struct {
 	ViewAt     uint64            `json:"view_at,omitempty"`    // see PreparedLogger
 	Evidence   Facts             `json:"evidence,omitempty"`   // see Catalog
 	TopicIDs   map[string]string `json:"topic_ids,omitempty"`  // by name; see deleted_topics.go
+	Hidden     hiddenState       `json:"hidden,omitzero"`
+	Twin       *twin             `json:"twin,omitempty"`
 	comparisonState
 
 	version uint64
@@ -213,8 +222,12 @@ func (s *source) compareCatalog(ctx context.Context) error {
 		} else if err := s.compareFacts(ctx, n, facts); err != nil {
 			return err
 		}
+		if p.Facts == nil && p.Unread {
+			s.noteTwin(n, p, catalog.Definitions[n])
+		}
+		hasOtherColumns := facts != nil && s.compareHidden(n, p, catalog.Definitions[n])
 		same := maps.Equal(p.Facts, facts) && maps.EqualFunc(p.Evidence, catalog.Evidence[n], func(_, _ string) bool { return true })
-		if p.Facts, p.Evidence = facts, catalog.Evidence[n]; same {
+		if p.Facts, p.Evidence = facts, catalog.Evidence[n]; same && !hasOtherColumns {
 			continue
 		}
 		if err := s.save(ctx, n); err != nil {
@@ -231,7 +244,7 @@ func (s *source) wanted(n Name, p *progress) bool {
 		repairsGap = s.refillsTopic(n, p)
 	}
 	isAutomatic := !s.waitsForUser(p) && (repairsGap || p.NewKey && s.followsKey(n, p))
-	return p.withheld == "" && (s.isRequested(n, p) || isAutomatic)
+	return (s.isRequested(n, p) || isAutomatic) && s.exposure(n, p) == ""
 }
 
 // isRequested reports whether a user's request for a snapshot is still to be carried out.
@@ -247,6 +260,7 @@ func (s *source) dismiss(ctx context.Context) error {
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
 			p.acceptDifferences()
 			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
+			p.Hidden, p.Twin = hiddenState{}, nil
 			p.dismissFormer()
 			s.acceptTopics(p)
 			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
@@ -277,7 +291,18 @@ func (s *source) command(table string) string {
 
 func (s *source) publishWarning(n Name) {
 	p := s.tables[n]
-	s.warnings.Set(n.String(), cmp.Or(s.gapWarning(n, p), s.adoptionWarning(n, p), s.doubtWarning(n, p)))
+	s.warnings.Set(n.String(), cmp.Or(s.exposureWarning(n, p), s.gapWarning(n, p), s.adoptionWarning(n, p), s.doubtWarning(n, p)))
+}
+
+const dismissWords = " (--dismiss only clears this warning)"
+
+// exposureWarning includes the table's gap, since --dismiss clears both.
+func (s *source) exposureWarning(n Name, p *progress) string {
+	exposure, gap := cmp.Or(s.exposure(n, p), s.twinWarning(n, p)), s.gapWarning(n, p)
+	if exposure == "" || gap == "" {
+		return exposure
+	}
+	return exposure + ". Also, " + strings.TrimSuffix(gap, dismissWords)
 }
 
 func (s *source) gapWarning(n Name, p *progress) string {
@@ -298,17 +323,13 @@ func (s *source) gapWarning(n Name, p *progress) string {
 	case p.Removed || p.Stale:
 		remedy += " to empty and refill its views and copies"
 	}
-	if there && p.withheld != "" {
-		remedy = fmt.Sprintf("the settings hide the former column %q, so its snapshot waits until you give them the new name, or remove "+
-			"the former one from them if that column was dropped; then, unless you have requested it, %s", p.withheld, remedy)
-	} else if there && s.mayRevealColumn(n, p) {
-		remedy = "first give the new name to any mask, exclusion or transform that hides a renamed column, here and in sinks; then " + remedy
+	if there && p.hasRename() { // a snapshot would publish every row of a column that was hidden
+		remedy = "first give the new name to any mask, exclusion or transform that hides the column, here and in sinks; then " + remedy
 	}
 	if why == "" {
 		why = "it was read again, and rows that were gone by then are still in the topic"
 	}
-	return fmt.Sprintf("table %q differs from topic %s: %s; %s (--dismiss only clears this warning)",
-		n, s.settings.Topic(n), why, remedy)
+	return fmt.Sprintf("table %q differs from topic %s: %s; %s%s", n, s.settings.Topic(n), why, remedy, dismissWords)
 }
 
 // Gap records a change of a table by the current transaction that has no rows in the log.

@@ -56,7 +56,6 @@ type progress struct {
 	unlogged []string // likewise; see capturestate.Table
 	readKey  []string // of this attempt's last snapshot
 	futile   int      // consecutive snapshots for a new key that have found readKey again
-	withheld string   // the hidden column that a snapshot would reveal. New settings or a request begin another attempt, which looks again
 
 	missingSince time.Time // see missingTopicTime
 

@@ -2,19 +2,21 @@ package capture
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-var renameGap = Gap{Why: `column "mail" ` + Renamed}
+var renameGap = Rename("email", "mail")
 
 // Goal: no other gap hides a rename, in either order, and repeats do not lengthen the reason.
 func TestRenameOutlastsOtherGaps(t *testing.T) {
 	for _, other := range []Gap{{}, {Why: "added"}, {Why: "dropped", Removed: true}, {Why: foundDifferent}, {Why: topicDeleted}} {
 		for _, g := range []Gap{other.Plus(renameGap), renameGap.Plus(other)} {
-			if g = g.Plus(other).Plus(renameGap); strings.Count(g.Why, Renamed) != 1 || g.Removed != other.Removed {
+			g = g.Plus(other).Plus(renameGap)
+			if strings.Count(g.Why, renamed) != 1 || g.FormerNames != renameGap.FormerNames || g.Removed != other.Removed {
 				t.Errorf("with %+v: %+v", other, g)
 			}
 		}
@@ -46,16 +48,36 @@ func TestNewKeyOfMaskedTableWaits(t *testing.T) {
 	}
 }
 
-// Goal: an automatic snapshot whose own view shows a rename reveals nothing, and a corrected or unrelated mask holds nothing back.
-func TestRevealedColumn(t *testing.T) {
-	d := &Definition{Columns: []string{"id", "mail", "pin"}}
-	for pattern, want := range map[string]string{`\.email$`: "email", `\.e?mail$`: "", `\.mail$`: "", `\.pin$`: ""} {
-		s := &source{settings: &Settings{masks: []mask{{columns: regexp.MustCompile(pattern)}}}}
-		p := &progress{done: true}
-		p.Present, p.Absent = d.Columns, []string{"email"}
-		p.Gap = Gap{Why: `column "gone" ` + Renamed}.Plus(renameGap) // an earlier rename must not hide this one
-		if former, _ := s.revealedColumn(Name{}, p, d); former != want {
-			t.Errorf("with %s: %q", pattern, former)
+// Goal: a hidden column that may have another name holds snapshots back until the settings hide that, and other migrations do not.
+// Method: the table begins with id, mail and phone, and the catalog is read after each step.
+func TestExposure(t *testing.T) {
+	for name, c := range map[string]struct {
+		steps, former   string
+		masks           string
+		exposing, right []string // later masks
+	}{
+		"a rename":       {"id address phone", "mail", "mail", []string{"mail"}, []string{"address", "mail|address", "nothing"}},
+		"a copy":         {"id address phone", "", "mail", []string{"mail"}, []string{"address"}},
+		"a reused name":  {"id old mail phone", "mail", "mail", []string{"mail"}, []string{"mail|old"}},
+		"one more":       {"id address tel", "mail", "mail", []string{"mail"}, []string{"mail|address"}},
+		"two hidden":     {"id address tel", "mail", "mail|phone", []string{"address|phone"}, []string{"address|tel"}},
+		"a drop":         {"id phone; id phone later", "", "mail", nil, []string{"mail"}},
+		"an addition":    {"id mail phone later", "", "mail", nil, []string{"mail"}},
+		"another column": {"id mail tel", "phone", "mail", nil, []string{"mail"}},
+	} {
+		s, p := &source{settings: &Settings{}}, &progress{done: true}
+		s.task.Snapshots = map[string]connect.Snapshot{Name{}.String(): {ID: 1}}
+		hide := func(pattern string) { s.settings.masks = []mask{{columns: regexp.MustCompile(`\.(` + pattern + `)$`)}} }
+		hide(c.masks)
+		s.compareHidden(Name{}, p, &Definition{Columns: []string{"id", "mail", "phone"}})
+		p.FormerNames = c.former + nameEnd
+		for step := range strings.SplitSeq(c.steps, ";") {
+			s.compareHidden(Name{}, p, &Definition{Columns: strings.Fields(step)})
+		}
+		for _, pattern := range slices.Concat(c.exposing, c.right) {
+			if hide(pattern); s.wanted(Name{}, p) != slices.Contains(c.right, pattern) {
+				t.Errorf("%s, with %s: %q", name, pattern, s.exposure(Name{}, p))
+			}
 		}
 	}
 }

@@ -112,11 +112,15 @@ func (s *source) snapshot(ctx context.Context) error {
 		return err
 	}
 	defer view.Close()
+	hadRename := map[Name]bool{}
+	for _, n := range names {
+		hadRename[n] = s.tables[n].hasRename()
+	}
 	anew, err := s.catchUp(ctx, view, names)
 	if err != nil {
 		return err
 	}
-	if names, err = s.readable(ctx, names, catalog); err != nil {
+	if names, err = s.readable(ctx, names, catalog, hadRename); err != nil {
 		return err
 	}
 	if err := s.beginPasses(ctx, view, names, anew, catalog); err != nil {
@@ -260,12 +264,12 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name) (anew map
 }
 
 // readable compares the tables with the view's catalog, and returns those that are not withheld.
-func (s *source) readable(ctx context.Context, names []Name, catalog *Catalog) (kept []Name, _ error) {
+func (s *source) readable(ctx context.Context, names []Name, catalog *Catalog, hadRename map[Name]bool) (kept []Name, _ error) {
 	for _, n := range names {
 		if err := s.compareBeforeSnapshot(ctx, n, catalog); err != nil {
 			return nil, err
 		}
-		if isWithheld, err := s.withholds(ctx, n, catalog.Definitions[n]); err != nil {
+		if isWithheld, err := s.withholds(ctx, n, catalog.Definitions[n], hadRename[n]); err != nil {
 			return nil, err
 		} else if !isWithheld {
 			kept = append(kept, n)
@@ -351,6 +355,7 @@ func (s *source) begin(n Name, anew bool, catalog *Catalog) (truncate, changed b
 	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = withheld || !asked && anew && !s.truncates()
 	p.Gap = Gap{}
+	p.Hidden.Lost, p.Hidden.Gained = nil, nil
 	p.Facts = catalog.Tables[n]
 	p.Request = r.ID
 	p.Unread = false

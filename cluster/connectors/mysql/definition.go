@@ -132,7 +132,7 @@ func alteration(w words, n capture.Name, database string) (all []effect) {
 		w.skip("COLUMN", "IF", "EXISTS")
 		from := unquote(w.next())
 		if w.skip("TO"); len(w) > 0 && unquote(w[0]) != from {
-			return ofColumn(unquote(w[0]), "column %q "+capture.Renamed)
+			return []effect{{Gap: capture.Rename(from, unquote(w[0])), table: n, column: unquote(w[0])}}
 		}
 	case verb == "RENAME" && !w.is("INDEX", "KEY"):
 		w.skip("TO", "AS")

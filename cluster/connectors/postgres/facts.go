@@ -158,7 +158,7 @@ func (d *database) compareColumns(ctx context.Context, r capture.Recorded, was, 
 		case was[key] == "" && names[name]:
 			why = "column %q was replaced by another of its name"
 		case was[key] != "" && former != name:
-			why = "column %q " + capture.Renamed
+			g = g.Plus(r.Gap(name, capture.Rename(former, name)))
 		case was[key] != "" && rewritten && !vacuumed():
 			why = "column %q was rewritten by ALTER TABLE, which may have changed its values"
 		case was[key] == "" && !rewritten && followsUnseenColumn(was, is, key):

@@ -109,7 +109,7 @@ func (l *link) noteFields(r, entered *connect.Record) {
 			if hasLostColumn(entered, l.had[in]) && !f.mayVary(entered) {
 				l.warn(fmt.Sprintf("the rows of topic %.249s have lost a column, and no longer have the field %.100q, so the transform passes it "+
 					"over or takes it for null. If it was renamed, correct the name before any snapshot. Otherwise add the name to the "+
-					"connector's setting %s, or restart its tasks if that has it", in.topic, f.name, OptionalKey))
+					"connector's setting %s; if it is there already, restart the connector's tasks", in.topic, f.name, OptionalKey))
 			}
 		}
 	}
