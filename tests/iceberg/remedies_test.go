@@ -3,6 +3,7 @@
 package iceberg
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -95,6 +96,36 @@ func TestRebuild(t *testing.T) {
 		f.await()
 	}
 	w.awaitNoWarning()
+}
+
+// Goal: offsets that are set unchanged cause no warning, and a table that is dropped afterwards is still missed. Method: a field names
+// more tables than a partition has receipts for.
+func TestDroppedTableAfterOffsetsAreSet(t *testing.T) {
+	t.Parallel()
+	const records, tables = 60, 20
+	w := newWorld(t, inFolder, 1)
+	f := w.feed("routed", nil)
+	toTable := func(id int) ([]byte, row) { return fmt.Appendf(nil, `{"to":"t%d"}`, id/3%tables), row{} }
+	w.putSink(settings{"topics": f.topic, "iceberg.tables.route-field": "to", "iceberg.tables.dynamic-enabled": "true"})
+	path := "/connectors/" + w.sink + "/offsets"
+	for sent := 3; sent <= records; sent += 3 { // one table at a time, so that the first has the oldest receipts
+		f.send(3, toTable)
+		w.await(func() error {
+			if offsets := w.mustCall("GET", path, nil); strings.Count(string(offsets), fmt.Sprintf(`"kafka_offset":%d}`, sent/3)) != 3 {
+				return fmt.Errorf("the offsets are %s", offsets)
+			}
+			return nil
+		})
+	}
+	w.command("millstream connect stop " + w.sink)
+	w.mustCall("PATCH", path, json.RawMessage(w.mustCall("GET", path, nil)))
+	w.command("millstream iceberg rm " + w.sink + ".t0 --yes")
+	w.command("millstream connect resume " + w.sink)
+	f.send(1, toTable)
+	w.awaitWarning(`.t0" was dropped and has been created again`)
+	if warnings := w.task().Warnings; len(warnings) != 1 {
+		t.Errorf("warnings: %q", warnings)
+	}
 }
 
 // Goal: a column that changes between bytes and text that looks like base64 ends with PostgreSQL's values, and without a second column.

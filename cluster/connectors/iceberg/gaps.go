@@ -8,7 +8,7 @@ package iceberg
 //	another                         the end of the table's last route, so a single edit of a router leaves no gap
 //	the table's first for a topic   offset 0
 //
-// Setting the sink's offsets begins a new passage. A table that is accounted for only up to an earlier offset has a gap up to that start,
+// Moving the sink's offsets begins a new passage. A table that is accounted for only up to an earlier offset has a gap up to that start,
 // whether the user has skipped those records or other settings have led them elsewhere.
 //
 // The next commit stores the warning together with the present route. Until then, each task attempt finds the gap again.
@@ -108,7 +108,7 @@ func (s *sink) compare(name iceberg.Name, ledger *table.Ledger, from *topic) (c 
 			end = record.Offset(routes[i].End)
 			routes = slices.Delete(routes, i, i+1)
 		}
-		// A new table lacks nothing that the topic still had, and warnOfLateStart speaks for one that gets every record.
+		// A new table lacks nothing that the topic still had, and warnOfLateStart covers one that gets every record.
 		if c.isNew && (!passed.start.IsLate || r.isTotal) && passed.since(r.id) <= passed.start.Offset {
 			end = since
 		}
@@ -249,9 +249,6 @@ func (s *sink) beginRoutes(parts []connect.Partition) {
 		t.routes = s.reach.routesOf(t.name)
 	}
 	for _, p := range slices.SortedFunc(slices.Values(parts), func(a, b connect.Partition) int { return cmp.Compare(a.Number, b.Number) }) {
-		if s.receipts != nil && s.receipts[p] == "" { // the reading is new
-			s.receipts[p] = receiptText(nil, passage{start: s.starts[p]})
-		}
 		t, passed := s.topics[p.Topic], parsePassage(s.receipts[p])
 		s.passages[p], t.partitions = passed, append(t.partitions, p)
 		t.isRerouted = t.isRerouted || slices.ContainsFunc(t.routes, func(r route) bool { return passed.knownSince(r.id) > 0 })

@@ -90,6 +90,9 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
 		return nil
 	}
 	ledger, err := table.OwnLedger(ctx, &s.env, name)
+	if err == nil {
+		s.addToRosters(name, ledger)
+	}
 	// A table that is certainly left has a warning of its own, and cannot be built again.
 	isLeft := s.reach.whyLeft(name, topicsOf(ledger), "") != ""
 	if err == nil && !isLeft && (s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger)) {

@@ -98,6 +98,9 @@ func (s *sink) Starts(starts map[connect.Partition]history.Start) { s.starts = s
 func (s *sink) routedTopics() map[string]bool {
 	routed := map[string]bool{}
 	for p, text := range s.receipts {
+		if _, roster := cutRoster(text); roster != "" && parseReceipts(text) == nil { // the passage shows whether the routes have changed
+			routed[p.Topic] = true
+		}
 		for _, r := range parseReceipts(text) {
 			routed[p.Topic] = routed[p.Topic] || s.task.Config.Bool(keyDynamic) || slices.ContainsFunc(s.router.tables, func(format string) bool {
 				return len(matching([]string{r.name().String()}, s.router.split(format).String())) > 0
@@ -124,5 +127,7 @@ func (t *target) warnOfLateStart(from *topic) {
 	}
 }
 
-// isLate reports whether a table has a warning of its own that it has begun after records of a topic.
-func (t *target) isLate(from *topic) bool { return t.Ledger.Warnings[subjectLate+from.name] != "" }
+// hasLateWarning reports whether a table has a warning of its own that it has begun after records of a topic.
+func (t *target) hasLateWarning(from *topic) bool {
+	return t.Ledger.Warnings[subjectLate+from.name] != ""
+}

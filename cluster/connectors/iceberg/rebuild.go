@@ -98,7 +98,8 @@ func (t *target) rebuildAdvice() string {
 			", as far as they exist"
 	}
 	if b.isPartial {
-		remove += "; remove any further table that these topics feed, and reset its other topics too"
+		remove += "; remove any further table that these topics feed (`millstream iceberg ls` lists those of the built-in catalog), or it " +
+			"gets its records twice, and reset its other topics too"
 	}
 	return fmt.Sprintf("To build it again from what its topics have, run `millstream connect stop %s`; %s; then run "+
 		"`millstream connect offsets %[1]s --reset%[3]s --yes` and `millstream connect resume %[1]s`", t.sink.task.Connector, remove, reset)

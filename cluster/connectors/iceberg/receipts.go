@@ -14,12 +14,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxReceiptsBytes bounds the part of the text that has the receipts and the passage.
-const maxReceiptsBytes = 600
+// maxHeadBytes bounds the receipts and the passage, which precede the roster.
+const maxHeadBytes = 600
 
 // receipt is stored.
 type receipt struct {
@@ -105,6 +106,18 @@ func (p passage) appendTo(dst []byte) []byte {
 	return binary.AppendVarint(dst, 2*int64(p.start.Offset))
 }
 
+// beginReceipts gives the text of a new reading its start. Where a user has accepted the tables as they are, it drops only the receipts.
+func (s *sink) beginReceipts() {
+	for p, text := range s.receipts {
+		if text, isAccepted := history.CutAccepted(text); isAccepted {
+			_, roster := cutRoster(text)
+			s.receipts[p] = joinRoster(receiptText(nil, parsePassage(text)), roster)
+		} else if text == "" {
+			s.receipts[p] = receiptText(nil, passage{start: s.starts[p]})
+		}
+	}
+}
+
 // withPassage replaces the passage.
 func withPassage(text string, p passage) string {
 	_, roster := cutRoster(text)
@@ -130,7 +143,7 @@ func receiptText(all []receipt, p passage) string {
 		hasSpareSpan := former >= 0 && len(p.spans)-former > keptFormerSpans
 		encoded, _ := json.Marshal(all) // these types cannot fail
 		switch text := base64.RawURLEncoding.EncodeToString(p.appendTo(encoded)); {
-		case len(text) <= maxReceiptsBytes:
+		case len(text) <= maxHeadBytes:
 			return text
 		case len(all) > 1 && !hasSpareSpan || len(p.spans) == 0:
 			all = all[:len(all)-1]

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -18,7 +19,7 @@ import (
 const (
 	// rosterSeparator precedes the roster in a partition's text.
 	rosterSeparator = "."
-	maxRosterBytes  = history.MaxReceiptBytes - maxReceiptsBytes - len(rosterSeparator)
+	maxRosterBytes  = history.MaxReceiptBytes - maxHeadBytes - len(rosterSeparator)
 	hashBits        = 32
 	// certainOdds is how many new tables a roster must tell apart for each mistake, so that its finding counts as certain.
 	certainOdds = 5000
@@ -89,6 +90,17 @@ const (
 	// subjectMaybeDropped is shared, since a full roster may suspect every new table.
 	subjectMaybeDropped = subjectSharedGap + "dropped"
 )
+
+// addToRosters is for a table that exists. It restores what moving the offsets has erased.
+func (s *sink) addToRosters(name iceberg.Name, ledger table.Ledger) {
+	for p, text := range s.receipts {
+		stored := ledger.Offsets[offsetKey(p)]
+		if from := s.topics[p.Topic]; from != nil && stored.TopicID == from.ID && max(stored.Next, stored.Former) > 0 {
+			head, roster := cutRoster(text)
+			s.receipts[p] = joinRoster(head, withTable(roster, name))
+		}
+	}
+}
 
 // hasFed reports whether a topic that still leads to a table is known to have given it rows, or may have.
 func (s *sink) hasFed(from *topic, name iceberg.Name) (mayHave, isCertain bool) {

@@ -2,8 +2,11 @@ package iceberg
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/millstream-io/millstream/cluster/internal/history"
 )
 
 // Goal: a dropped table that has no receipt left warns when it is created again, until the advice is followed. A new table does not.
@@ -57,4 +60,32 @@ func FuzzRoster(f *testing.F) {
 			t.Error("the table is missing")
 		}
 	})
+}
+
+// Goal: a table that is dropped after the offsets were set warns too, and offsets that are set unchanged cause no warning.
+func TestRosterOutlastsSettingOfOffsets(t *testing.T) {
+	for _, isUnchanged := range []bool{true, false} {
+		w, settings := newWorld(t), exprRouter("value.to")
+		a := w.start(settings...)
+		for i := range 30 {
+			a.deliver(w.routedRow(0, i, fmt.Sprint("t", i)))
+		}
+		w.offsets[0]++ // a commit marker
+		before := maps.Clone(w.receipts)
+		if w.setOffsets(isUnchanged); isUnchanged {
+			for p, text := range before {
+				w.receipts[p] = history.Accepted(text, w.offsets[p.Number])
+			}
+		}
+		a = a.restart(settings...)
+		if !isUnchanged {
+			settings = append(settings, keyDismissed, "none"+a.gapIDs())
+		}
+		a.deliver(w.routedRow(0, 30, "fresh"))
+		delete(w.tables, tableNamed("t0"))
+		a = a.restart(settings...)
+		a.expectWarning("")
+		a.deliver(w.routedRow(0, 31, "t0"))
+		a.expectOf("t0", "was dropped")
+	}
 }

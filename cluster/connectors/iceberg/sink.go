@@ -108,6 +108,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
 	s.targets, s.routes = map[iceberg.Name]*target{}, map[string][]*target{}
+	s.beginReceipts()
 	s.seen, s.routed = map[connect.Partition]*arrival{}, s.routedTopics()
 	for _, p := range parts {
 		if s.topics[p.Topic] == nil {

@@ -153,7 +153,7 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		if t.checkRoute(at.topic); t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
 			t.warnOfLateStart(at.topic)
 		}
-		if isFirstRow := t.Ledger.Snapshot == 0 || len(t.topics) == 0; isFirstRow && !t.isLate(at.topic) {
+		if isFirstRow := t.Ledger.Snapshot == 0 || len(t.topics) == 0; isFirstRow && !t.hasLateWarning(at.topic) {
 			t.warnIfDropped()
 		}
 		t.hold(at, r.Place.Offset)

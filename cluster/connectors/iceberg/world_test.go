@@ -199,6 +199,9 @@ func (w *world) open(node string, settings ...string) (*attempt, error) {
 	for p := range record.Partition(partitions) {
 		readings[connect.Partition{Topic: w.topic, Number: p}] = w.reading
 	}
+	for p := range readings {
+		w.receipts[p] += "" // the runner gives each partition an entry
+	}
 	a.Readings(readings)
 	a.Receipts(w.receipts)
 	a.Starts(w.starts)

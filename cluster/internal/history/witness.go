@@ -47,17 +47,6 @@ type Start struct {
 	IsLate bool // the partition has earlier records
 }
 
-// ReceiptKeeper is a connect.Bookkeeper that can tell from a short text whether its target still has what it has written. The text is
-// committed with a partition's offset, and ends with its reading: when a user sets the offset, or the topic is recreated.
-type ReceiptKeeper interface {
-	// Receipts is called before Open with the committed receipts. The plugin updates the map in its methods, at the latest when it reports
-	// records as durable. A receipt has at most MaxReceiptBytes characters, of base64url and dots.
-	Receipts(map[connect.Partition]string)
-}
-
-// MaxReceiptBytes leaves room for the rest of an offset's metadata.
-const MaxReceiptBytes = 2900
-
 // Boundary returns the first offset, from the given one on, at which a leader epoch or the log ends.
 func (l Log) Boundary(from record.Offset) (at record.Offset, err error) {
 	at = max(from, l.End)

@@ -253,6 +253,10 @@ func (k *sink) publishReadings(ctx context.Context) error {
 	return nil
 }
 
+func (k *sink) noteFor(p *part) note {
+	return note{k.Epoch, p.topic.ID.String(), p.reading, p.durable, p.lineage}
+}
+
 // commit stores the durable offsets. It first reads what others have committed since: it overwrites an earlier attempt, ends for
 // a newer attempt, and follows a tool.
 func (k *sink) commit(ctx context.Context, last bool) error {
@@ -286,8 +290,9 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 		}
 		p.stored = now
 		if k.receipts != nil {
-			p.takeReceipt(k.receipts[p.name()])
+			p.receipt = k.receipts[p.name()]
 		}
+		k.fitIncidents(p)
 		n, ours := noteOf(now)
 		offsetDiffers := max(now.Offset, 0) != p.durable
 		noteDiffers := !ours || n.reading != p.reading || n.lineage != p.lineage
@@ -296,7 +301,7 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 		needsNote := now.Offset >= 0 || isBookkeeper || p.beganWith > 0
 		if offsetDiffers || noteDiffers && needsNote {
 			o := offsetOf(p.name(), p.durable)
-			o.Metadata = note{k.Epoch, p.topic.ID.String(), p.reading, p.durable, p.lineage}.String()
+			o.Metadata = k.noteFor(p).String()
 			offsets = append(offsets, o)
 			parts = append(parts, p)
 		}

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"
@@ -350,5 +352,34 @@ func TestBoundAfterRetention(t *testing.T) {
 		if got, err := (sentBound{sent: 10, sentEpoch: epoch}).endIn(logWithEpochs(50, 3, 50, 4, 150)); got != want || err != nil {
 			t.Errorf("epoch %d: %d, %v", epoch, got, err)
 		}
+	}
+}
+
+// Goal: a receipt outlasts only a setting of the same offset.
+func TestAcceptedReceipt(t *testing.T) {
+	topic := &placement.Topic{Name: "t", ID: record.TopicID{1}}
+	n := (&part{topic: topic, lineage: lineage{leaderEpoch: 2, cluster: crc32.ChecksumIEEE([]byte("c"))}}).lineageNote()
+	n.receipt = history.Accepted("head.roster", 200)
+	for offset, want := range map[record.Offset]string{200: n.receipt, 20: ""} {
+		p := part{topic: topic, stored: broker.CommitOffset{Offset: offset, Metadata: n.String()}}
+		if err := p.locate(logWithEpochs(0, 2, 0), "c", time.Now()); err != nil || p.receipt != want {
+			t.Errorf("at %d: %q, %v", offset, p.receipt, err)
+		}
+	}
+}
+
+// Goal: the longest receipt fits into a note, and the incidents that it displaces are still shown.
+func TestIncidentsGiveWayToReceipt(t *testing.T) {
+	p := &part{topic: &placement.Topic{}, lineage: lineage{receipt: strings.Repeat("r", history.MaxReceiptBytes)}}
+	k, all := &sink{taskEnv: &taskEnv{}, parts: []*part{p}}, map[uint32]incident{}
+	k.Task.Now = time.Now
+	for i := range uint32(5) {
+		all[i] = incident{strings.Repeat("w", 400), time.Now().Unix() - int64(i)}
+	}
+	p.incidents = encodeIncidents(all)
+	k.fitIncidents(p)
+	_, hasNewest := k.recentIncidents(p)[0]
+	if size := len(k.noteFor(p).String()); size > group.MaxMetadataChars || !hasNewest || len(k.earlierIncidents()) != len(all) {
+		t.Errorf("%d characters, %d warnings, the newest is stored: %v", size, len(k.earlierIncidents()), hasNewest)
 	}
 }

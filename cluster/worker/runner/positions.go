@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -130,7 +131,11 @@ func (k *sink) addLineages(ctx context.Context, set []broker.CommitOffset) error
 		if epochs[i] > 0 {
 			err := k.resumePart(ctx, p)
 			if endIsDamaged := fault.CodeOf(err) == fault.PolicyViolation; !endIsDamaged { // see logOf
-				set[i].Metadata = p.lineageNote().String()
+				n := p.lineageNote()
+				if set[i].Offset == p.stored.Offset {
+					n.receipt = history.Accepted(p.receipt, p.stored.Offset)
+				}
+				set[i].Metadata = n.String()
 				return err
 			}
 		}

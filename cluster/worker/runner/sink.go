@@ -66,6 +66,7 @@ type sink struct {
 	rejectedAt time.Time // when keepRejected did
 
 	reported     map[uint32]time.Time // when keepIncident last stored each subject
+	unstored     map[uint32]incident  // see fitIncidents
 	stepWarnings stepWarnings
 
 	receipts map[connect.Partition]string // shared with a history.ReceiptKeeper

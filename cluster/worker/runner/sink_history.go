@@ -79,7 +79,9 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		n, ours = note{lineage: lineage{drops: n.drops}}, false
 	}
 	if !ours {
-		n.reading, n.receipt = rand.Uint64(), ""
+		if n.reading = rand.Uint64(); n.receipt != history.Accepted(n.receipt, p.stored.Offset) {
+			n.receipt = ""
+		}
 	}
 	p.reading, p.lineage = n.reading, n.lineage
 	p.leaderEpoch, p.cluster, p.hasForked = l.Epoch, cluster, forked
