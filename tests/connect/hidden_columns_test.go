@@ -48,7 +48,7 @@ func TestCopiesKeepRenamedColumnHidden(t *testing.T) {
 					p.snapshot(report.Snapshot{Table: "t"})
 				}
 				p.call("PUT", path+"/resume", nil)
-				p.awaitTrouble(`lost the hidden columns ["mail"] and gained ["address"]`)
+				p.awaitTrouble(`the hidden columns ["mail"] as ["address"]`)
 
 				p.call("PUT", path+"/config", p.source.with(c.setting+`=.*\.(mail|address)`))
 				await(t, func() bool {
@@ -83,6 +83,27 @@ func TestCopiesWarnOfRenamedTableWithHiddenColumn(t *testing.T) {
 			p.awaitNoTrouble()
 			p.from.Exec(t, "ALTER TABLE t RENAME TO former")
 			p.awaitTrouble(`.former" has the same columns as`, `["mail"]`)
+		})
+	}
+}
+
+// Goal: a dismissal lets a replaced table be read, also where the task has failed for it, and the copy loses its former rows.
+func TestCopiesAfterDismissalOfHiddenColumn(t *testing.T) {
+	w := newWorld(t)
+	for _, s := range onBoth {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			p := w.newPipeline(t, s, s.database(t))
+			p.from.Exec(t, "CREATE TABLE t (id int PRIMARY KEY, mail text); INSERT INTO t VALUES (1, 'secret')")
+			p.source = p.source.with(`snapshot.mode=when_needed table.include.list=.*\.t column.exclude.list=.*\.mail`)
+			p.sink = p.sink.with(truncates)
+			p.begin()
+			p.awaitEqual("id FROM t")
+			p.from.Exec(t, "CREATE TABLE n (id int PRIMARY KEY, v text); INSERT INTO n VALUES (2, 'a'); DROP TABLE t; ALTER TABLE n RENAME TO t")
+			p.awaitTrouble(`the hidden columns ["mail"] as ["v"]`)
+			p.snapshot(report.Snapshot{Table: "t", Dismiss: true})
+			p.awaitEqual("id, v FROM t")
+			p.awaitNoTrouble()
 		})
 	}
 }

@@ -33,29 +33,16 @@ type Catalog struct {
 
 // Gap is a change of a table's rows that its topic lacks. The zero value is no gap.
 type Gap struct {
-	Why     string `json:"why,omitempty"`     // a clause, such as "a partition was attached"
-	Removed bool   `json:"removed,omitempty"` // a snapshot needs a truncation, as after rows were deleted or got other keys
-	// FormerNames are those of renamed columns, each followed by nameEnd. A list would keep gaps from being compared.
-	FormerNames string `json:"former_names,omitempty"`
+	Why     string  `json:"why,omitempty"`     // a clause, such as "a partition was attached"
+	Removed bool    `json:"removed,omitempty"` // a snapshot needs a truncation, as after rows were deleted or got other keys
+	Renames renames `json:"renames,omitempty"`
 }
-
-const (
-	// renamed follows a column's name in the Gap.Why of its rename.
-	renamed = "had another name"
-	// nameEnd is in no name of a column.
-	nameEnd = "\x00"
-)
 
 // Plus merges two gaps. It keeps the reason that needs more repair, or else the first, and any rename. foundDifferent gives way to any
 // other reason, since a later comparison may clear it.
 func (g Gap) Plus(other Gap) Gap {
 	sum := g.plusReason(other)
-	sum.FormerNames = g.FormerNames
-	for name := range strings.SplitAfterSeq(other.FormerNames, nameEnd) {
-		if !strings.Contains(nameEnd+sum.FormerNames, nameEnd+name) {
-			sum.FormerNames += name
-		}
-	}
+	sum.Renames = g.Renames.plus(other.Renames)
 	return sum
 }
 
@@ -65,7 +52,7 @@ func (g Gap) plusReason(other Gap) Gap {
 		return Gap{Why: other.Why, Removed: removed}
 	case other.Why == foundDifferent && g.Why != "":
 		return Gap{Why: g.Why, Removed: removed}
-	case g.Why != "" && !g.hasRename() && other.hasRename(), g.hasRename() && other.Removed && !g.Removed:
+	case g.Why != "" && g.lacksRenameOf(other), g.hasRename() && other.Removed && !g.Removed:
 		return Gap{Why: g.Why + ", and " + other.Why, Removed: removed}
 	case strings.Contains(g.Why, topicDeleted) && other.Removed && !g.Removed: // see noteDeletion
 		return Gap{Why: other.Why + ", and " + topicDeleted, Removed: true}
@@ -74,8 +61,6 @@ func (g Gap) plusReason(other Gap) Gap {
 	}
 	return g
 }
-
-func (g Gap) hasRename() bool { return strings.Contains(g.Why, renamed) }
 
 // syncState records whether a topic is in sync with its table. It is stored as the Note of a source offset.
 type syncState struct {
@@ -206,6 +191,7 @@ func (s *source) freeze(ctx context.Context, names []Name) (View, *Catalog, erro
 func (s *source) compareCatalog(ctx context.Context) error {
 	catalog := s.catalog
 	s.catalog, s.changed = nil, true
+	s.noteTwins(slices.DeleteFunc(Sorted(s.tables), func(n Name) bool { return !s.tables[n].Unread }), catalog)
 	for _, n := range Sorted(s.tables) {
 		p, facts := s.tables[n], catalog.Tables[n]
 		p.shape, p.unlogged = catalog.shapeOf(n), s.unloggedColumns(n, catalog)
@@ -222,12 +208,9 @@ func (s *source) compareCatalog(ctx context.Context) error {
 		} else if err := s.compareFacts(ctx, n, facts); err != nil {
 			return err
 		}
-		if p.Facts == nil && p.Unread {
-			s.noteTwin(n, p, catalog.Definitions[n])
-		}
-		hasOtherColumns := facts != nil && s.compareHidden(n, p, catalog.Definitions[n])
+		hiddenChanged := facts != nil && s.compareHidden(n, p, catalog.Definitions[n])
 		same := maps.Equal(p.Facts, facts) && maps.EqualFunc(p.Evidence, catalog.Evidence[n], func(_, _ string) bool { return true })
-		if p.Facts, p.Evidence = facts, catalog.Evidence[n]; same && !hasOtherColumns {
+		if p.Facts, p.Evidence = facts, catalog.Evidence[n]; same && !hiddenChanged {
 			continue
 		}
 		if err := s.save(ctx, n); err != nil {
@@ -258,12 +241,9 @@ func (s *source) dismiss(ctx context.Context) error {
 	for _, n := range Sorted(s.tables) {
 		p := s.tables[n]
 		if r := s.task.Snapshots[n.String()]; r.Dismiss && r.ID != p.Request {
-			p.acceptDifferences()
-			p.Gap, p.Stale, p.Request, p.Accepted = Gap{}, false, r.ID, p.Partial
-			p.Hidden, p.Twin = hiddenState{}, nil
-			p.dismissFormer()
-			s.acceptTopics(p)
-			p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
+			if p.Request = r.ID; !s.dismissExposure(n, p) {
+				s.dismissGap(p)
+			}
 			if err := s.save(ctx, n); err != nil {
 				return err
 			}
@@ -280,6 +260,14 @@ func (s *source) dismiss(ctx context.Context) error {
 	return nil
 }
 
+func (s *source) dismissGap(p *progress) {
+	p.acceptDifferences()
+	p.Gap, p.Stale, p.Accepted = Gap{}, false, p.Partial
+	p.dismissFormer()
+	s.acceptTopics(p)
+	p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
+}
+
 // truncates reports whether a truncation becomes a record.
 func (s *source) truncates() bool {
 	return !s.settings.Bool("unwrap") && !slices.Contains(s.settings.skipped, change.OpTruncate) && !s.settings.unwrapsByTransform()
@@ -291,18 +279,8 @@ func (s *source) command(table string) string {
 
 func (s *source) publishWarning(n Name) {
 	p := s.tables[n]
-	s.warnings.Set(n.String(), cmp.Or(s.exposureWarning(n, p), s.gapWarning(n, p), s.adoptionWarning(n, p), s.doubtWarning(n, p)))
-}
-
-const dismissWords = " (--dismiss only clears this warning)"
-
-// exposureWarning includes the table's gap, since --dismiss clears both.
-func (s *source) exposureWarning(n Name, p *progress) string {
-	exposure, gap := cmp.Or(s.exposure(n, p), s.twinWarning(n, p)), s.gapWarning(n, p)
-	if exposure == "" || gap == "" {
-		return exposure
-	}
-	return exposure + ". Also, " + strings.TrimSuffix(gap, dismissWords)
+	ofHidden := cmp.Or(s.exposure(n, p), s.twinWarning(n, p))
+	s.warnings.Set(n.String(), cmp.Or(ofHidden, s.gapWarning(n, p), s.adoptionWarning(n, p), s.doubtWarning(n, p)))
 }
 
 func (s *source) gapWarning(n Name, p *progress) string {
@@ -329,7 +307,8 @@ func (s *source) gapWarning(n Name, p *progress) string {
 	if why == "" {
 		why = "it was read again, and rows that were gone by then are still in the topic"
 	}
-	return fmt.Sprintf("table %q differs from topic %s: %s; %s%s", n, s.settings.Topic(n), why, remedy, dismissWords)
+	return fmt.Sprintf("table %q differs from topic %s: %s; %s (--dismiss only clears this warning)",
+		n, s.settings.Topic(n), why, remedy)
 }
 
 // Gap records a change of a table by the current transaction that has no rows in the log.

@@ -1,11 +1,13 @@
 package capture
 
-// Masks and exclusions go by name, so a hidden column is published once it has another. A migration may rename it, copy it to a new column,
-// or replace its table. In each case the catalog loses a hidden column, and gains one in the same step. The table then has a warning, and
-// no snapshot of it begins, until the settings hide as many of the gained columns, no longer name the lost ones, or the user dismisses it.
+// Masks and exclusions go by name, so a hidden column is published once it has another. A table is exposed if
 //
-// The change may show only in a snapshot's own view, so each table is compared there too, before its first row. If it was complete, it
-// is left out. Otherwise the task fails, since the table's topic would stay incomplete.
+//   - a column was renamed, and the settings hide only its former name; or
+//   - between two reads of the catalog it has lost a hidden column and gained one that is shown, as when it was replaced. That ends when
+//     the settings hide as many of the gained columns, or none of the lost ones.
+//
+// An exposed table has a warning, and no snapshot of it begins. The change may show only in a snapshot's own view, so each table is
+// compared there too, before its first row. A complete one is left out. For any other the task fails, since its topic would lack rows.
 //
 // What a transform hides is unknown. So after any rename, a source with transforms needs a request that is newer than the warning.
 
@@ -14,21 +16,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// hiddenState is the part of a syncState that concerns hidden columns. Its lists are sorted.
+// hiddenState is the part of a syncState that concerns hidden columns. It is zero if the table has none. Its lists are sorted.
 type hiddenState struct {
-	Columns []string `json:"columns,omitempty"` // all of the last catalog entry, if one of them was hidden
+	Columns []string `json:"columns,omitempty"` // all of the last catalog entry
+	Earlier []string `json:"earlier,omitempty"` // all before the last change; see twins.go
 	Lost    []string `json:"lost,omitempty"`
 	Gained  []string `json:"gained,omitempty"`
-}
-
-// Rename returns the gap of a column that has a new name.
-func Rename(former, present string) Gap {
-	return Gap{Why: fmt.Sprintf("column %q %s", present, renamed), FormerNames: former + nameEnd}
 }
 
 // hides reports whether the settings mask or exclude a column.
@@ -60,58 +57,108 @@ func (s *source) waitsForUser(p *progress) bool {
 	return p.hasRename() && (len(s.settings.masks) > 0 || c["column.exclude.list"] != "" || c["transforms"] != "")
 }
 
+// columnsIn returns a table's sorted columns. A snapshot's view may have a table that the catalog lacks: a replacement that is not in
+// PostgreSQL's publication yet.
+func (p *progress) columnsIn(d *Definition) (names []string) {
+	if d != nil && len(d.Columns) > 0 {
+		return union(d.Columns, d.Unlogged)
+	} else if p.table == nil {
+		return nil
+	}
+	for _, c := range p.table.Columns {
+		names = append(names, c.Name)
+	}
+	return union(names, nil)
+}
+
 // compareHidden follows the comparison of a table's facts, and reports whether it has changed the sync state.
 func (s *source) compareHidden(n Name, p *progress, d *Definition) (changed bool) {
-	if d == nil {
+	h, columns := &p.Hidden, p.columnsIn(d)
+	if len(columns) == 0 {
 		return false
 	}
-	columns, was := union(d.Columns, d.Unlogged), p.Hidden
-	lost := slices.DeleteFunc(s.hiddenOf(n, p, was.Columns), func(column string) bool {
-		hasPassedItsName := slices.ContainsFunc(strings.Split(p.FormerNames, nameEnd), func(former string) bool {
-			return strings.EqualFold(former, column) // as in MySQL's statements
-		})
-		return slices.Contains(columns, column) && !hasPassedItsName
-	})
-	gained := slices.DeleteFunc(slices.Clone(columns), func(column string) bool { return slices.Contains(was.Columns, column) })
-	if len(lost) > 0 && len(gained) > 0 {
-		p.Hidden.Lost, p.Hidden.Gained = union(was.Lost, lost), union(was.Gained, gained)
+	was := h.Columns
+	if !slices.Equal(was, columns) {
+		formers, presents := p.Renames.names()
+		lost := s.hiddenOf(n, p, without(was, columns, formers))
+		gained := s.shownOf(n, p, without(columns, was, presents))
+		gone := without(h.Gained, columns)
+		if len(gone) > 0 { // their values may have moved again
+			h.Gained = union(without(h.Gained, gone), without(columns, was))
+		}
+		if h.Lost = without(h.Lost, columns); len(lost) > 0 && len(gained) > 0 {
+			h.Lost, h.Gained = union(h.Lost, lost), union(h.Gained, gained)
+		}
+		if len(h.Lost) == 0 || len(h.Gained) == 0 {
+			h.Lost, h.Gained = nil, nil
+		}
+		h.Earlier, h.Columns = was, columns
 	}
-	if p.Hidden.Columns = columns; len(s.hiddenOf(n, p, slices.Concat(columns, p.Hidden.Lost))) == 0 {
-		p.Hidden = hiddenState{}
+	formers, _ := p.Renames.names()
+	if len(s.hiddenOf(n, p, slices.Concat(h.Columns, h.Earlier, h.Lost, formers))) == 0 {
+		*h = hiddenState{}
 	}
-	return !slices.Equal(was.Columns, p.Hidden.Columns)
+	return !slices.Equal(was, h.Columns)
+}
+
+// without returns the names that are in none of some lists.
+func without(names []string, lists ...[]string) []string {
+	others := slices.Concat(lists...)
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })
 }
 
 // exposure says how a table may have a hidden column under another name, and what to do. Otherwise it returns "".
 func (s *source) exposure(n Name, p *progress) string {
-	lost := s.hiddenOf(n, p, p.Hidden.Lost)
-	shown := s.shownOf(n, p, p.Hidden.Gained)
+	lost, shown := s.hiddenOf(n, p, p.Hidden.Lost), s.shownOf(n, p, p.Hidden.Gained)
 	if isCorrected := len(p.Hidden.Gained)-len(shown) >= len(p.Hidden.Lost); isCorrected || len(lost) == 0 || len(shown) == 0 {
+		lost, shown = nil, nil
+	}
+	for former, present := range p.Renames.resolved(p.Hidden.Columns) {
+		if s.hides(n, p, former) && len(s.shownOf(n, p, []string{present})) > 0 {
+			lost, shown = append(lost, former), append(shown, present)
+		}
+	}
+	if lost == nil {
 		return ""
 	}
-	return fmt.Sprintf("table %q has lost the hidden columns %.300s and gained %.300s, which are not hidden, so no snapshot of it begins. "+
-		"If one was renamed or copied, give the new name to its mask or exclusion. To let snapshots publish them, run %s --dismiss",
+	return fmt.Sprintf("table %q may now have the hidden columns %.300s as %.300s, which are not hidden, so no snapshot of it begins: give "+
+		"the new names to the mask or exclusion. If they may be published, run %s --dismiss, which also cancels a waiting request",
 		n, fmt.Sprintf("%q", lost), fmt.Sprintf("%q", shown), s.command(n.String()))
 }
 
+// dismissExposure reports whether a table's warning was about hidden columns. Its other warnings then stay, since they were not shown.
+func (s *source) dismissExposure(n Name, p *progress) bool {
+	switch {
+	case s.exposure(n, p) != "":
+		p.Hidden.Lost, p.Hidden.Gained, p.Renames = nil, nil, ""
+	case s.twinWarning(n, p) != "":
+		p.Twin = nil
+	default:
+		return false
+	}
+	return true
+}
+
 // withholds reports whether a table is left out of the snapshot that is about to begin. hadRename is from before that has opened its view.
-func (s *source) withholds(ctx context.Context, n Name, d *Definition, hadRename bool) (bool, error) {
+func (s *source) withholds(ctx context.Context, n Name, catalog *Catalog, hadRename bool) (bool, error) {
 	p := s.tables[n]
-	if p.Facts == nil {
-		s.noteTwin(n, p, d)
-	}
-	s.compareHidden(n, p, d) // either outcome stores the state
-	exposure := s.exposure(n, p)
-	switch isNewRename := !hadRename && s.waitsForUser(p); {
-	case !p.done && exposure != "":
-		return false, connect.Fatal(errors.New(exposure))
-	case !p.done:
-		return false, nil
-	case isNewRename && s.settings.Config["transforms"] != "":
+	s.compareHidden(n, p, catalog.Definitions[n])
+	exposure, isNewRename := s.exposure(n, p), p.done && !hadRename && s.waitsForUser(p)
+	if isNewRename && s.settings.Config["transforms"] != "" {
 		p.Request = s.task.Snapshots[n.String()].ID // it is older than the warning
-	case exposure == "" && (!isNewRename || s.isRequested(n, p)):
+	}
+	if exposure == "" && (!isNewRename || s.isRequested(n, p)) {
 		return false, nil
 	}
-	p.table = nil
-	return true, s.save(ctx, n)
+	if p.covers() { // otherwise a dismissed rename would be found again
+		p.Facts, p.Evidence = catalog.Tables[n], catalog.Evidence[n]
+	}
+	if err := s.save(ctx, n); err != nil || p.done {
+		p.table = nil
+		return true, err
+	}
+	if err := s.settle(ctx); err != nil { // a dismissal needs the stored state
+		return true, err
+	}
+	return true, connect.Fatal(errors.New(exposure))
 }

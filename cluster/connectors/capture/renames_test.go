@@ -16,7 +16,7 @@ func TestRenameOutlastsOtherGaps(t *testing.T) {
 	for _, other := range []Gap{{}, {Why: "added"}, {Why: "dropped", Removed: true}, {Why: foundDifferent}, {Why: topicDeleted}} {
 		for _, g := range []Gap{other.Plus(renameGap), renameGap.Plus(other)} {
 			g = g.Plus(other).Plus(renameGap)
-			if strings.Count(g.Why, renamed) != 1 || g.FormerNames != renameGap.FormerNames || g.Removed != other.Removed {
+			if strings.Count(g.Why, renamed) != 1 || g.Renames != renameGap.Renames || g.Removed != other.Removed {
 				t.Errorf("with %+v: %+v", other, g)
 			}
 		}
@@ -48,36 +48,93 @@ func TestNewKeyOfMaskedTableWaits(t *testing.T) {
 	}
 }
 
-// Goal: a hidden column that may have another name holds snapshots back until the settings hide that, and other migrations do not.
-// Method: the table begins with id, mail and phone, and the catalog is read after each step.
+func (s *source) hide(names string) {
+	s.settings.masks = []mask{{columns: regexp.MustCompile(`\.(` + names + `)$`)}}
+}
+
+// migrate shows a table's columns to the source. One that is written FORMER>PRESENT is known to be renamed.
+func (s *source) migrate(n Name, columns string) {
+	p, d := s.tables[n], &Definition{}
+	for column := range strings.FieldsSeq(columns) {
+		if former, present, isRenamed := strings.Cut(column, ">"); isRenamed {
+			p.Gap, column = p.Plus(Rename(former, present)), present
+		}
+		d.Columns = append(d.Columns, column)
+	}
+	s.noteTwins([]Name{n}, &Catalog{Definitions: map[Name]*Definition{n: d}})
+	s.compareHidden(n, p, d)
+	p.Facts = Facts{}
+}
+
+var masked = Name{Table: "t"}
+
+func sourceThatHides(names string) *source {
+	s := &source{settings: &Settings{}, tables: progresses{masked: {done: true}}}
+	s.task.Snapshots = map[string]connect.Snapshot{masked.String(): {ID: 1}}
+	s.hide(names)
+	s.migrate(masked, "id mail phone")
+	return s
+}
+
+// Goal: a hidden column that may have another name holds a requested snapshot back until the settings hide that, or the user dismisses it.
+// Other migrations do not. Method: the table begins with id, mail and phone, and the catalog is read after each step.
 func TestExposure(t *testing.T) {
 	for name, c := range map[string]struct {
-		steps, former   string
-		masks           string
-		exposing, right []string // later masks
+		steps, masks    string
+		exposing, right string // later masks
 	}{
-		"a rename":       {"id address phone", "mail", "mail", []string{"mail"}, []string{"address", "mail|address", "nothing"}},
-		"a copy":         {"id address phone", "", "mail", []string{"mail"}, []string{"address"}},
-		"a reused name":  {"id old mail phone", "mail", "mail", []string{"mail"}, []string{"mail|old"}},
-		"one more":       {"id address tel", "mail", "mail", []string{"mail"}, []string{"mail|address"}},
-		"two hidden":     {"id address tel", "mail", "mail|phone", []string{"address|phone"}, []string{"address|tel"}},
-		"a drop":         {"id phone; id phone later", "", "mail", nil, []string{"mail"}},
-		"an addition":    {"id mail phone later", "", "mail", nil, []string{"mail"}},
-		"another column": {"id mail tel", "phone", "mail", nil, []string{"mail"}},
+		"a rename":         {"id mail>address phone", "mail", "mail", "address mail|address nothing"},
+		"a replacement":    {"id address phone", "mail", "mail", "address mail|address nothing"},
+		"a reused name":    {"id mail>old mail phone", "mail", "mail", "mail|old"},
+		"a dropped name":   {"id mail>phone", "mail", "mail", "phone"},
+		"a swap":           {"id mail>phone phone>mail", "mail", "mail", "mail|phone"},
+		"one more":         {"id address tel", "mail", "mail", "mail|address"},
+		"one more hidden":  {"id address phone pin", "mail|pin", "mail|pin", "mail|pin|address"},
+		"two hidden":       {"id address tel", "mail|phone", "address|phone", "address|tel"},
+		"two renames":      {"id mail>a phone; id a>b phone", "mail", "mail mail|a", "mail|b"},
+		"two replacements": {"id a phone; id b phone", "mail", "mail mail|a", "mail|b"},
+		"a rename undone":  {"id mail>a phone; id a>mail phone; id mail phone later", "mail", "", "mail"},
+		"undone":           {"id a phone; id mail phone", "mail", "", "mail"},
+		"a drop":           {"id phone; id phone later", "mail", "", "mail"},
+		"an addition":      {"id mail phone later", "mail", "", "mail"},
+		"another column":   {"id mail phone>tel", "mail", "", "mail"},
 	} {
-		s, p := &source{settings: &Settings{}}, &progress{done: true}
-		s.task.Snapshots = map[string]connect.Snapshot{Name{}.String(): {ID: 1}}
-		hide := func(pattern string) { s.settings.masks = []mask{{columns: regexp.MustCompile(`\.(` + pattern + `)$`)}} }
-		hide(c.masks)
-		s.compareHidden(Name{}, p, &Definition{Columns: []string{"id", "mail", "phone"}})
-		p.FormerNames = c.former + nameEnd
+		s := sourceThatHides(c.masks)
+		p := s.tables[masked]
 		for step := range strings.SplitSeq(c.steps, ";") {
-			s.compareHidden(Name{}, p, &Definition{Columns: strings.Fields(step)})
+			s.migrate(masked, step)
 		}
-		for _, pattern := range slices.Concat(c.exposing, c.right) {
-			if hide(pattern); s.wanted(Name{}, p) != slices.Contains(c.right, pattern) {
-				t.Errorf("%s, with %s: %q", name, pattern, s.exposure(Name{}, p))
+		for pattern := range strings.FieldsSeq(c.exposing + " " + c.right) {
+			if s.hide(pattern); s.wanted(masked, p) != slices.Contains(strings.Fields(c.right), pattern) {
+				t.Errorf("%s, with %s: %q", name, pattern, s.exposure(masked, p))
 			}
+		}
+		s.hide(c.masks)
+		p.Gap = p.Plus(Gap{Why: "a partition was detached", Removed: true})
+		if s.dismissExposure(masked, p) != (c.exposing != "") || !s.wanted(masked, p) || !p.Removed {
+			t.Errorf("%s, after a dismissal: %+v", name, p.syncState)
+		}
+	}
+}
+
+// Goal: a replacement that only the snapshot's view has is compared too.
+func TestExposureOfUnpublishedTable(t *testing.T) {
+	s := sourceThatHides("mail")
+	p := s.tables[masked]
+	p.table = &Table{Columns: []Column{{Name: "id"}, {Name: "address"}}}
+	if s.compareHidden(masked, p, &Definition{}); s.exposure(masked, p) == "" {
+		t.Errorf("no exposure: %+v", p.Hidden)
+	}
+}
+
+// Goal: a table that was swapped out warns, also if its successor has other columns. The control has columns of its own.
+func TestTwin(t *testing.T) {
+	s, former := sourceThatHides("t.mail"), Name{Table: "former"}
+	s.migrate(masked, "id mail phone more")
+	for columns, warns := range map[string]bool{"id mail phone": true, "id mail": false} {
+		s.tables[former] = &progress{}
+		if s.migrate(former, columns); (s.tables[former].Twin != nil) != warns {
+			t.Errorf("with %s, it warns: %v", columns, !warns)
 		}
 	}
 }

@@ -265,11 +265,12 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name) (anew map
 
 // readable compares the tables with the view's catalog, and returns those that are not withheld.
 func (s *source) readable(ctx context.Context, names []Name, catalog *Catalog, hadRename map[Name]bool) (kept []Name, _ error) {
+	s.noteTwins(names, catalog)
 	for _, n := range names {
 		if err := s.compareBeforeSnapshot(ctx, n, catalog); err != nil {
 			return nil, err
 		}
-		if isWithheld, err := s.withholds(ctx, n, catalog.Definitions[n], hadRename[n]); err != nil {
+		if isWithheld, err := s.withholds(ctx, n, catalog, hadRename[n]); err != nil {
 			return nil, err
 		} else if !isWithheld {
 			kept = append(kept, n)

@@ -14,19 +14,23 @@ type twin struct {
 	Hidden []string `json:"hidden"`
 }
 
-// noteTwin is for the first catalog entry of a table.
-func (s *source) noteTwin(n Name, p *progress, d *Definition) {
-	if d == nil {
-		return
-	}
-	columns := union(d.Columns, d.Unlogged)
-	for other, earlier := range s.tables {
-		if other == n || earlier.version == 0 || !slices.Equal(earlier.Hidden.Columns, columns) {
+// noteTwins precedes the comparison of any table with a catalog, so that tables that appear together are no twins.
+func (s *source) noteTwins(names []Name, catalog *Catalog) {
+	hiding := slices.DeleteFunc(Sorted(s.tables), func(n Name) bool { return s.tables[n].Hidden.Columns == nil })
+	for _, n := range names {
+		p := s.tables[n]
+		columns := p.columnsIn(catalog.Definitions[n])
+		if isNew := p.Facts == nil && len(columns) > 0; !isNew {
 			continue
 		}
-		if shown := s.shownOf(n, p, s.hiddenOf(other, earlier, columns)); len(shown) > 0 {
-			p.Twin = &twin{other.String(), shown}
-			return
+		for _, other := range hiding {
+			h := s.tables[other].Hidden
+			if other == n || !slices.Equal(h.Columns, columns) && !slices.Equal(h.Earlier, columns) {
+				continue
+			}
+			if shown := s.shownOf(n, p, s.hiddenOf(other, s.tables[other], columns)); len(shown) > 0 {
+				p.Twin = &twin{other.String(), shown}
+			}
 		}
 	}
 }
