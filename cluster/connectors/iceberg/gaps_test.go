@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -104,6 +105,33 @@ func (w *world) setOffsets(isLate bool) {
 	clear(w.receipts)
 	for p, end := range w.offsets {
 		w.starts[connect.Partition{Topic: w.topic, Number: p}] = history.Start{Offset: end, IsLate: isLate}
+	}
+}
+
+// setOffsetsUnchanged is setOffsets as the runner does it for the committed offsets.
+func (w *world) setOffsetsUnchanged() {
+	before := maps.Clone(w.receipts)
+	w.setOffsets(true)
+	for p, text := range before {
+		w.receipts[p] = history.Accepted(text, w.offsets[p.Number])
+	}
+}
+
+// Goal: offsets that are set unchanged let a table that has gone back, or was dropped, continue with a lasting warning.
+func TestAcceptedLossWarns(t *testing.T) {
+	for _, want := range []string{"its catalog has gone back", "was begun after"} {
+		w := newWorld(t)
+		a := w.start()
+		a.deliver(w.routedRow(0, 1, "orders"))
+		earlier := w.tables[orders]
+		a.deliver(w.routedRow(0, 2, "orders"))
+		if w.tables[orders] = earlier; want == "was begun after" {
+			delete(w.tables, orders)
+		}
+		w.setOffsetsUnchanged()
+		a = a.restart().restart()
+		a.deliver(w.routedRow(0, 3, "orders"))
+		a.restart().expectOf("orders", want)
 	}
 }
 

@@ -44,7 +44,7 @@ func (t *target) resume() {
 			continue
 		case was == is:
 			at.next = history.Covered(stored.Reading, record.Offset(stored.Next), reading)
-			if hasRecords := stored.Next > 0; hasRecords { // otherwise the offset is stored only for its routes
+			if hasRecords := stored.Next > 0; hasRecords && !t.hasGoneBack { // otherwise the offset is stored only for its routes
 				t.noteReceipt(p) // the last attempt may have ended before it could
 			}
 		default:
@@ -98,9 +98,6 @@ func (s *sink) Starts(starts map[connect.Partition]history.Start) { s.starts = s
 func (s *sink) routedTopics() map[string]bool {
 	routed := map[string]bool{}
 	for p, text := range s.receipts {
-		if _, roster := cutRoster(text); roster != "" && parseReceipts(text) == nil { // the passage shows whether the routes have changed
-			routed[p.Topic] = true
-		}
 		for _, r := range parseReceipts(text) {
 			routed[p.Topic] = routed[p.Topic] || s.task.Config.Bool(keyDynamic) || slices.ContainsFunc(s.router.tables, func(format string) bool {
 				return len(matching([]string{r.name().String()}, s.router.split(format).String())) > 0

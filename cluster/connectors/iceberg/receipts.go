@@ -28,10 +28,12 @@ type receipt struct {
 	Table     string `json:"t"`
 	UUID      uint32 `json:"u"` // a checksum
 	Sequence  int64  `json:"s"`
+	// IsAccepted means that a user has since set the offset unchanged, so a table that lacks the commit only warns.
+	IsAccepted bool `json:"a,omitempty"`
 }
 
 func receiptOf(name iceberg.Name, m *iceberg.Metadata, sequence int64) receipt {
-	return receipt{name.Namespace, name.Table, crc32.ChecksumIEEE([]byte(m.UUID)), sequence}
+	return receipt{Namespace: name.Namespace, Table: name.Table, UUID: crc32.ChecksumIEEE([]byte(m.UUID)), Sequence: sequence}
 }
 
 func (r receipt) name() iceberg.Name { return iceberg.Name{Namespace: r.Namespace, Table: r.Table} }
@@ -106,12 +108,16 @@ func (p passage) appendTo(dst []byte) []byte {
 	return binary.AppendVarint(dst, 2*int64(p.start.Offset))
 }
 
-// beginReceipts gives the text of a new reading its start. Where a user has accepted the tables as they are, it drops only the receipts.
+// beginReceipts gives the text of a new reading its start, unless a user has set the offset unchanged.
 func (s *sink) beginReceipts() {
 	for p, text := range s.receipts {
 		if text, isAccepted := history.CutAccepted(text); isAccepted {
 			_, roster := cutRoster(text)
-			s.receipts[p] = joinRoster(receiptText(nil, parsePassage(text)), roster)
+			all := parseReceipts(text)
+			for i := range all {
+				all[i].IsAccepted = true
+			}
+			s.receipts[p] = joinRoster(receiptText(all, parsePassage(text)), roster)
 		} else if text == "" {
 			s.receipts[p] = receiptText(nil, passage{start: s.starts[p]})
 		}

@@ -2,11 +2,8 @@ package iceberg
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"testing"
-
-	"github.com/millstream-io/millstream/cluster/internal/history"
 )
 
 // Goal: a dropped table that has no receipt left warns when it is created again, until the advice is followed. A new table does not.
@@ -71,11 +68,10 @@ func TestRosterOutlastsSettingOfOffsets(t *testing.T) {
 			a.deliver(w.routedRow(0, i, fmt.Sprint("t", i)))
 		}
 		w.offsets[0]++ // a commit marker
-		before := maps.Clone(w.receipts)
-		if w.setOffsets(isUnchanged); isUnchanged {
-			for p, text := range before {
-				w.receipts[p] = history.Accepted(text, w.offsets[p.Number])
-			}
+		if isUnchanged {
+			w.setOffsetsUnchanged()
+		} else {
+			w.setOffsets(false)
 		}
 		a = a.restart(settings...)
 		if !isUnchanged {

@@ -28,6 +28,8 @@ type target struct {
 	checked  map[*topic]bool // its routes were compared with theirs
 	newestMs int64
 
+	hasGoneBack bool // its receipts must stay until a commit has stored that warning
+
 	decided   bool // the Ledger has its mode
 	sawFields bool // until then: a value had fields
 	idColumns []string
@@ -57,6 +59,8 @@ var (
 
 // rebuildWords in a stored warning add the commands for that.
 const rebuildWords = "build it again"
+
+const subjectGoneBack = "gone back"
 
 // target opens a table, unless it is open.
 func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
@@ -94,10 +98,16 @@ func (t *target) checkHistory() *table.Unusable {
 	m := t.Metadata()
 	for _, text := range t.sink.receipts {
 		for _, r := range parseReceipts(text) {
-			switch {
-			case r.name() != t.Name:
-			case m == nil || receiptOf(t.Name, m, r.Sequence) != r:
+			if r.name() != t.Name {
+				continue
+			}
+			switch isDropped := m == nil || receiptOf(t.Name, m, r.Sequence).UUID != r.UUID; {
+			case isDropped && r.IsAccepted: // warnIfDropped follows its first row
+			case isDropped:
 				return errDropped
+			case t.Ledger.Sequence < r.Sequence && r.IsAccepted:
+				t.Ledger.Warn(subjectGoneBack, "lacks records that the sink has passed, because its catalog has gone back: "+rebuildWords)
+				t.hasGoneBack = true
 			case t.Ledger.Sequence < r.Sequence:
 				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
 			}
