@@ -36,6 +36,7 @@ type slowness struct {
 	name  string
 	build func(ctx context.Context, in texts)
 	write func(put writer)
+	again func(put writer) // if set: for an application that has read all it can, and is not slow
 	holds func(d app.Description) bool
 	says  []string // `app describe`
 }
@@ -125,10 +126,14 @@ var slownesses = []slowness{{
 	write: func(put writer) {
 		put(1, 1, "old", time.Hour)
 		put(1, 1, "retry", time.Hour)
-		put(0, 50, strings.Repeat("new", 170_000), 0) // more than a source may read ahead
+		runAhead(put)
 	},
+	again: runAhead, // a source reads freely until it has learnt of the other partition's time
 	holds: blockedBy(app.CauseAlignment), says: []string{"the watermark is held back by in/1", "too far ahead of other partitions"},
 }}
+
+// runAhead writes more than a source may read ahead.
+func runAhead(put writer) { put(0, 50, strings.Repeat("new", 170_000), 0) }
 
 // Goal: a description says why an application is slow, wherever that runs, and finds nothing in a healthy one. Method: each cause is
 // provoked with one task worker, on a node and in a job, and is read over gRPC and on the command line.
@@ -151,13 +156,14 @@ func (s slowness) provoke(t *testing.T, asJob bool) {
 	m := clustertest.Start(t, cluster.Config{Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0", TaskWorkers: 1})
 	o := look(t, m.KafkaAddr(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	o.create(partitions, "in", "out")
-	s.write(func(partition int32, n int, value string, age time.Duration) {
+	put := func(partition int32, n int, value string, age time.Duration) {
 		records := make([]*kgo.Record, n)
 		for i := range records {
 			records[i] = &kgo.Record{Topic: "in", Partition: partition, Key: []byte("k"), Value: []byte(value), Timestamp: time.Now().Add(-age)}
 		}
 		ok(t, o.client.ProduceSync(ctx, records...).FirstErr())
-	})
+	}
+	s.write(put)
 	b, dir := topology.NewBuilder("slow"), t.TempDir()
 	s.build(ctx, topology.From(b, textTopic("in")))
 	topo, err := b.Build()
@@ -171,6 +177,12 @@ func (s slowness) provoke(t *testing.T, asJob bool) {
 			t.Log("the run ends:", m.Run(ctx, topo))
 		}
 	})
-	awaitApp(t, dial(t, m.GRPCAddr()), "slow", func(d app.Description) bool { return len(d.Tasks) >= partitions && s.holds(d) })
+	awaitApp(t, dial(t, m.GRPCAddr()), "slow", func(d app.Description) bool {
+		holds := len(d.Tasks) >= partitions && s.holds(d)
+		if hasOnlyRetry := d.LagRecords == 1; !holds && hasOnlyRetry && s.again != nil {
+			s.again(put)
+		}
+		return holds
+	})
 	says(t, m.GRPCAddr(), "app describe slow", s.says...)
 }
