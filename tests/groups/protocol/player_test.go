@@ -20,6 +20,9 @@ import (
 
 var limit = flag.Duration("step-limit", 2*time.Minute, "how long a step waits for the response that until= names")
 
+// absentField matches what only= shows of a field that the response lacks. It must not end the wait of until=.
+var absentField = regexp.MustCompile(`\w+=\[\]`)
+
 // starting matches the errors of a coordinator that is not ready yet, which every client retries.
 var starting = regexp.MustCompile(`COORDINATOR_LOAD_IN_PROGRESS|COORDINATOR_NOT_AVAILABLE|NOT_COORDINATOR|CONCURRENT_TRANSACTIONS`)
 
@@ -109,7 +112,7 @@ func (p *player) play(s *step) (shown string, reached bool) {
 		p.remember(m, request, response)
 		whole := p.show(response, epochBefore, "", s.args["grep"])
 		shown = p.show(response, epochBefore, s.args["only"], s.args["grep"])
-		if strings.Contains(whole+shown, s.args["until"]) && !starting.MatchString(whole) {
+		if strings.Contains(whole+absentField.ReplaceAllString(shown, ""), s.args["until"]) && !starting.MatchString(whole) {
 			return shown, true
 		}
 		select {
