@@ -48,7 +48,7 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 		{Name: keyValueConverter, Default: converter(p.ValueConverter), Doc: "the converter for values in topics"},
 		{Name: "transforms", Type: connect.List, Doc: "the aliases of the transforms, in their order"},
 		{Name: transform.OptionalKey, Type: connect.List,
-			Doc: "fields that transforms name, and that records may lack; the status warns of any other until a record has it"},
+			Doc: "fields that transforms name, or patterns of hidden columns, that records may lack; the status warns of any other"},
 		{Name: transform.UnmaskedKey, Type: connect.List,
 			Doc: "fields whose numbers are no personal data; the status warns of any other number that fits a pattern of MaskPattern"},
 		{Name: "predicates", Type: connect.List, Doc: "the aliases of the predicates that transforms name"},

@@ -107,3 +107,38 @@ func TestCopiesAfterDismissalOfHiddenColumn(t *testing.T) {
 		})
 	}
 }
+
+// Goal: a hidden column that is published without a new table or a known rename causes a warning. Method: two tables swap their names.
+// Then the column is renamed, and the source forgets all that it has stored.
+func TestCopiesWarnOfSwapAndOfReset(t *testing.T) {
+	w := newWorld(t)
+	for _, s := range onBoth {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			p := w.newPipeline(t, s, s.database(t))
+			p.from.Exec(t, "CREATE TABLE t (id int PRIMARY KEY, mail text); CREATE TABLE u (id int PRIMARY KEY, mail text); "+
+				"INSERT INTO t VALUES (1, 'secret'); INSERT INTO u VALUES (2, 'a')")
+			p.source = p.source.with(`snapshot.mode=when_needed column.exclude.list=.*\.t\.mail`)
+			p.sink = p.sink.with(truncates)
+			p.begin()
+			p.awaitEqual("id FROM t", "u")
+			p.awaitNoTrouble()
+			swap := "RENAME TABLE t TO x, u TO t, x TO u"
+			if s.postgres {
+				swap = "ALTER TABLE t RENAME TO x; ALTER TABLE u RENAME TO t; ALTER TABLE x RENAME TO u"
+			}
+			p.from.Exec(t, swap)
+			p.awaitTrouble(`.u" has the same columns as`)
+
+			path := "/connectors/" + p.source["name"]
+			p.call("PUT", path+"/stop", nil)
+			await(t, func() bool { return len(w.status(p.source["name"]).Tasks) == 0 }, "the stop")
+			p.from.Exec(t, "ALTER TABLE t RENAME COLUMN mail TO address")
+			if status, answer := p.call("DELETE", path+"/offsets", nil); status/100 != 2 {
+				t.Fatalf("%d %s", status, answer)
+			}
+			p.call("PUT", path+"/resume", nil)
+			p.awaitTrouble(`no captured column matches .*\.t\.mail`)
+		})
+	}
+}

@@ -14,7 +14,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
@@ -165,8 +164,8 @@ func (p *progress) noteDeletion() {
 	switch {
 	case p.Why == "", p.Why == foundDifferent:
 		p.Why = topicDeleted
-	case !strings.Contains(p.Why, topicDeleted):
-		p.Why += ", and " + topicDeleted
+	default:
+		p.Why = withReason(p.Why, topicDeleted)
 	}
 }
 

@@ -38,28 +38,37 @@ type Gap struct {
 	Renames renames `json:"renames,omitempty"`
 }
 
-// Plus merges two gaps. It keeps the reason that needs more repair, or else the first, and any rename. foundDifferent gives way to any
+// Plus merges two gaps. It keeps all reasons, so that nobody dismisses the warning for one of them alone. foundDifferent gives way to any
 // other reason, since a later comparison may clear it.
 func (g Gap) Plus(other Gap) Gap {
-	sum := g.plusReason(other)
-	sum.Renames = g.Renames.plus(other.Renames)
+	sum := Gap{Why: g.Why, Removed: g.Removed || other.Removed, Renames: g.Renames.plus(other.Renames)}
+	isRefillEnough := g.Why == topicDeleted && !other.Removed && !other.hasRename() // see wanted
+	switch {
+	case other.Why == "", isRefillEnough, other.Why == foundDifferent && g.Why != "":
+	case g.Why == "", g.Why == foundDifferent:
+		sum.Why = other.Why
+	default:
+		for reason := range strings.SplitSeq(other.Why, andAlso) {
+			sum.Why = withReason(sum.Why, reason)
+		}
+	}
 	return sum
 }
 
-func (g Gap) plusReason(other Gap) Gap {
-	switch removed := g.Removed || other.Removed; {
-	case g.Why == foundDifferent && other.Why != "":
-		return Gap{Why: other.Why, Removed: removed}
-	case other.Why == foundDifferent && g.Why != "":
-		return Gap{Why: g.Why, Removed: removed}
-	case g.Why != "" && g.lacksRenameOf(other), g.hasRename() && other.Removed && !g.Removed:
-		return Gap{Why: g.Why + ", and " + other.Why, Removed: removed}
-	case strings.Contains(g.Why, topicDeleted) && other.Removed && !g.Removed: // see noteDeletion
-		return Gap{Why: other.Why + ", and " + topicDeleted, Removed: true}
-	case g.Why == "", other.Removed && !g.Removed:
-		return other
+// andAlso separates the reasons of a Gap.
+const andAlso = ", and "
+
+// withReason bounds a Gap.Why, which is stored. The first rename and the deletion of a topic always fit, since snapshots depend on them.
+func withReason(why, reason string) string {
+	const longWhy = 1000
+	isNeeded := reason == topicDeleted || strings.Contains(reason, renamed) && !strings.Contains(why, renamed)
+	if len(why) > longWhy && !isNeeded && !strings.Contains(why, reason) {
+		reason = "there were further changes"
 	}
-	return g
+	if strings.Contains(why, reason) {
+		return why
+	}
+	return why + andAlso + reason
 }
 
 // syncState records whether a topic is in sync with its table. It is stored as the Note of a source offset.
@@ -191,7 +200,7 @@ func (s *source) freeze(ctx context.Context, names []Name) (View, *Catalog, erro
 func (s *source) compareCatalog(ctx context.Context) error {
 	catalog := s.catalog
 	s.catalog, s.changed = nil, true
-	s.noteTwins(slices.DeleteFunc(Sorted(s.tables), func(n Name) bool { return !s.tables[n].Unread }), catalog)
+	s.noteTwins(slices.DeleteFunc(Sorted(s.tables), func(n Name) bool { return !s.tables[n].Unread || s.tables[n].Facts != nil }), catalog)
 	for _, n := range Sorted(s.tables) {
 		p, facts := s.tables[n], catalog.Tables[n]
 		p.shape, p.unlogged = catalog.shapeOf(n), s.unloggedColumns(n, catalog)
@@ -217,6 +226,7 @@ func (s *source) compareCatalog(ctx context.Context) error {
 			return err
 		}
 	}
+	s.warnOfUnmatchedPatterns()
 	return nil
 }
 
@@ -262,9 +272,11 @@ func (s *source) dismiss(ctx context.Context) error {
 
 func (s *source) dismissGap(p *progress) {
 	p.acceptDifferences()
+	if isOfOtherCause := p.Why+p.Omitted != "" && !strings.Contains(p.Why, topicDeleted); !isOfOtherCause {
+		s.acceptTopics(p) // otherwise a deletion that has not been reported yet still will be
+	}
 	p.Gap, p.Stale, p.Accepted = Gap{}, false, p.Partial
 	p.dismissFormer()
-	s.acceptTopics(p)
 	p.NewKey, p.Unread, p.Omitted, p.ReadMs = false, false, "", s.task.Now().UnixMilli()
 }
 

@@ -24,12 +24,6 @@ func Rename(former, present string) Gap {
 
 func (g Gap) hasRename() bool { return strings.Contains(g.Why, renamed) }
 
-// lacksRenameOf is false once a reason with renames is long, since it is stored.
-func (g Gap) lacksRenameOf(other Gap) bool {
-	const longReason = 1000
-	return other.hasRename() && !strings.Contains(g.Why, other.Why) && (!g.hasRename() || len(g.Why) < longReason)
-}
-
 // names returns two lists of the same length.
 func (r renames) names() (formers, presents []string) {
 	for all := strings.Split(string(r), nameEnd); len(all) >= 2; all = all[2:] {

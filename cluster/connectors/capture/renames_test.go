@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -135,6 +136,39 @@ func TestTwin(t *testing.T) {
 		s.tables[former] = &progress{}
 		if s.migrate(former, columns); (s.tables[former].Twin != nil) != warns {
 			t.Errorf("with %s, it warns: %v", columns, !warns)
+		}
+	}
+}
+
+// Goal: a warning names every reason once, within a bound, and a late rename still counts.
+func TestGapKeepsAllReasons(t *testing.T) {
+	rewrite := Gap{Why: "it was rewritten"}
+	if g := renameGap.Plus(rewrite).Plus(rewrite.Plus(renameGap)); g.Why != renameGap.Why+andAlso+rewrite.Why {
+		t.Error(g.Why)
+	}
+	var g Gap
+	for i := range 1000 {
+		g = g.Plus(Gap{Why: fmt.Sprintf("column %q was added", fmt.Sprint(i))})
+	}
+	if g = g.Plus(renameGap); len(g.Why) > 1200 || !g.hasRename() || !strings.Contains(g.Why, "further changes") {
+		t.Error(g.Why)
+	}
+}
+
+// Goal: only a pattern that names a missing column of a captured table warns, until it is declared optional.
+func TestUnmatchedPattern(t *testing.T) {
+	n := Name{Space: "public", Table: "t"}
+	for pattern, warns := range map[string]bool{
+		`public.t.ssn`: true, `public\.t\.ssn`: true, `.*\.ssn`: true,
+		`public.t.TAX`: false, `.*\.dropped`: false, `public.other.ssn`: false, `.*secret.*`: false, `.*\.optional`: false,
+	} {
+		s := &source{ids: map[Name]string{n: ""}, tables: progresses{n: {}}}
+		s.tables[n].Present, s.tables[n].Absent = []string{"id", "tax"}, []string{"dropped"}
+		s.settings, _ = ReadSettings(connect.Config{"column.mask.hash.v2.SHA-256.with.salt.pepper": pattern, "optional.fields": `.*\.optional`},
+			"schema")
+		s.warnOfUnmatchedPatterns()
+		if all := strings.Join(s.warnings.All(), ""); (all != "") != warns || strings.Contains(all, "pepper") {
+			t.Errorf("%s: %q", pattern, all)
 		}
 	}
 }

@@ -56,6 +56,7 @@ type Settings struct {
 	spaces, tables, columns filter
 	skipped                 []string
 	masks                   []mask
+	hiding                  []hidingPattern
 	keys                    []keyRule
 	plain                   bool // values are written as JSON without a schema
 
@@ -84,6 +85,7 @@ func ReadSettings(c connect.Config, space string) (s *Settings, problems []conne
 	masks, ofMasks := readMasks(c, anyOf)
 	keys, ofKeys := readKeyRules(c, patterns)
 	s.masks, s.keys, s.plain, problems = masks, keys, writesPlainJSON(c), slices.Concat(problems, ofMasks, ofKeys)
+	s.hiding = s.readHidingPatterns()
 	for _, op := range s.skipped {
 		if !slices.Contains([]string{change.OpCreate, change.OpUpdate, change.OpDelete, change.OpTruncate, "none"}, op) {
 			problems = append(problems, connect.Problemf("skipped.operations", "takes c, u, d, t or none")...)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -111,7 +112,8 @@ func (s *source) snapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer view.Close()
+	closeView := sync.OnceFunc(view.Close)
+	defer closeView()
 	hadRename := map[Name]bool{}
 	for _, n := range names {
 		hadRename[n] = s.tables[n].hasRename()
@@ -126,6 +128,7 @@ func (s *source) snapshot(ctx context.Context) error {
 	if err := s.beginPasses(ctx, view, names, anew, catalog); err != nil {
 		return err
 	}
+	s.warnOfUnmatchedPatterns()
 	scans := s.publishScans(names)
 	if len(names) == 0 {
 		s.publish()
@@ -146,6 +149,7 @@ func (s *source) snapshot(ctx context.Context) error {
 			s.publish()
 		}
 	}
+	closeView() // its locks keep DDL waiting, which must not last until the rows are acknowledged
 	s.task.Logger.Info("snapshot read", "tables", len(names))
 	return s.settle(ctx)
 }

@@ -1,7 +1,7 @@
 package capture
 
-// A mask or an exclusion names a table too, so it misses that table after a rename, and any copy of it. Either is a new table, whose
-// snapshot cannot wait while the log goes on. So a new table warns if it has exactly the columns of one that hides some of them.
+// A mask or an exclusion names a table too, so it misses that table after a rename, and any copy of it. Either is a new or replaced table,
+// whose snapshot cannot wait while the log goes on. So it warns if it has exactly the columns of a table that hides some of them.
 
 import (
 	"fmt"
@@ -20,7 +20,8 @@ func (s *source) noteTwins(names []Name, catalog *Catalog) {
 	for _, n := range names {
 		p := s.tables[n]
 		columns := p.columnsIn(catalog.Definitions[n])
-		if isNew := p.Facts == nil && len(columns) > 0; !isNew {
+		mayBeReplaced := p.Removed || p.id != "" && p.id != s.ids[n] // as when two tables swap their names
+		if isNew := p.Facts == nil || mayBeReplaced; !isNew || len(columns) == 0 {
 			continue
 		}
 		for _, other := range hiding {
