@@ -39,7 +39,7 @@ type Gap struct {
 }
 
 // Plus merges two gaps. It keeps all reasons, so that nobody dismisses the warning for one of them alone. foundDifferent gives way to any
-// other reason, since a later comparison may clear it.
+// other reason, since a later comparison may clear it. A deleted topic absorbs the reasons that refilling it repairs too.
 func (g Gap) Plus(other Gap) Gap {
 	sum := Gap{Why: g.Why, Removed: g.Removed || other.Removed, Renames: g.Renames.plus(other.Renames)}
 	isRefillEnough := g.Why == topicDeleted && !other.Removed && !other.hasRename() // see wanted
@@ -319,8 +319,11 @@ func (s *source) gapWarning(n Name, p *progress) string {
 	if why == "" {
 		why = "it was read again, and rows that were gone by then are still in the topic"
 	}
-	return fmt.Sprintf("table %q differs from topic %s: %s; %s (--dismiss only clears this warning)",
-		n, s.settings.Topic(n), why, remedy)
+	aside := "--dismiss only clears this warning"
+	if s.exposure(n, p) != "" || s.twinWarning(n, p) != "" { // readers get this text, and dismissExposure would come first
+		aside = "first resolve the warning about hidden columns in the connector's status"
+	}
+	return fmt.Sprintf("table %q differs from topic %s: %s; %s (%s)", n, s.settings.Topic(n), why, remedy, aside)
 }
 
 // Gap records a change of a table by the current transaction that has no rows in the log.

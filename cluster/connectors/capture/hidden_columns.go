@@ -81,12 +81,17 @@ func (s *source) compareHidden(n Name, p *progress, d *Definition) (changed bool
 	if !slices.Equal(was, columns) {
 		formers, presents := p.Renames.names()
 		lost := s.hiddenOf(n, p, without(was, columns, formers))
+		for former, present := range p.Renames.resolved(was) { // a hidden column may be lost under its new name
+			if s.hides(n, p, former) && len(without([]string{present}, columns, formers)) > 0 {
+				lost = append(lost, former)
+			}
+		}
 		gained := s.shownOf(n, p, without(columns, was, presents))
 		gone := without(h.Gained, columns)
-		if len(gone) > 0 { // their values may have moved again
-			h.Gained = union(without(h.Gained, gone), without(columns, was))
+		if len(gone) > 0 { // their values may have moved again, or back
+			h.Lost, h.Gained = without(h.Lost, columns), union(without(h.Gained, gone), without(columns, was))
 		}
-		if h.Lost = without(h.Lost, columns); len(lost) > 0 && len(gained) > 0 {
+		if len(lost) > 0 && len(gained) > 0 {
 			h.Lost, h.Gained = union(h.Lost, lost), union(h.Gained, gained)
 		}
 		if len(h.Lost) == 0 || len(h.Gained) == 0 {
@@ -132,7 +137,7 @@ func (s *source) dismissExposure(n Name, p *progress) bool {
 	case s.exposure(n, p) != "":
 		p.Hidden.Lost, p.Hidden.Gained, p.Renames = nil, nil, ""
 	case s.twinWarning(n, p) != "":
-		p.Twin = nil
+		p.Twin.IsAccepted = true
 	default:
 		return false
 	}

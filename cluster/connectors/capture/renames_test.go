@@ -84,21 +84,23 @@ func TestExposure(t *testing.T) {
 		steps, masks    string
 		exposing, right string // later masks
 	}{
-		"a rename":         {"id mail>address phone", "mail", "mail", "address mail|address nothing"},
-		"a replacement":    {"id address phone", "mail", "mail", "address mail|address nothing"},
-		"a reused name":    {"id mail>old mail phone", "mail", "mail", "mail|old"},
-		"a dropped name":   {"id mail>phone", "mail", "mail", "phone"},
-		"a swap":           {"id mail>phone phone>mail", "mail", "mail", "mail|phone"},
-		"one more":         {"id address tel", "mail", "mail", "mail|address"},
-		"one more hidden":  {"id address phone pin", "mail|pin", "mail|pin", "mail|pin|address"},
-		"two hidden":       {"id address tel", "mail|phone", "address|phone", "address|tel"},
-		"two renames":      {"id mail>a phone; id a>b phone", "mail", "mail mail|a", "mail|b"},
-		"two replacements": {"id a phone; id b phone", "mail", "mail mail|a", "mail|b"},
-		"a rename undone":  {"id mail>a phone; id a>mail phone; id mail phone later", "mail", "", "mail"},
-		"undone":           {"id a phone; id mail phone", "mail", "", "mail"},
-		"a drop":           {"id phone; id phone later", "mail", "", "mail"},
-		"an addition":      {"id mail phone later", "mail", "", "mail"},
-		"another column":   {"id mail phone>tel", "mail", "", "mail"},
+		"a rename":          {"id mail>address phone", "mail", "mail", "address mail|address nothing"},
+		"a replacement":     {"id address phone", "mail", "mail", "address mail|address nothing"},
+		"a reused name":     {"id mail>old mail phone", "mail", "mail", "mail|old"},
+		"a dropped name":    {"id mail>phone", "mail", "mail", "phone"},
+		"a swap":            {"id mail>phone phone>mail", "mail", "mail", "mail|phone"},
+		"one more":          {"id address tel", "mail", "mail", "mail|address"},
+		"one more hidden":   {"id address phone pin", "mail|pin", "mail|pin", "mail|pin|address"},
+		"two hidden":        {"id address tel", "mail|phone", "address|phone", "address|tel"},
+		"two renames":       {"id mail>a phone; id a>b phone", "mail", "mail mail|a", "mail|b"},
+		"two replacements":  {"id a phone; id b phone", "mail", "mail mail|a", "mail|b"},
+		"a rename undone":   {"id mail>a phone; id a>mail phone; id mail phone later", "mail", "", "mail"},
+		"renamed, replaced": {"id mail>a phone; id b phone", "mail", "mail", "mail|b"},
+		"the name returns":  {"id a phone; id a mail phone", "mail", "mail", "mail|a"},
+		"undone":            {"id a phone; id mail phone", "mail", "", "mail"},
+		"a drop":            {"id phone; id phone later", "mail", "", "mail"},
+		"an addition":       {"id mail phone later", "mail", "", "mail"},
+		"another column":    {"id mail phone>tel", "mail", "", "mail"},
 	} {
 		s := sourceThatHides(c.masks)
 		p := s.tables[masked]

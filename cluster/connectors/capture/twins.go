@@ -10,8 +10,9 @@ import (
 
 // twin is the earlier table that a new one may be, or be a copy of.
 type twin struct {
-	Table  string   `json:"table"`
-	Hidden []string `json:"hidden"`
+	Table      string   `json:"table"`
+	Hidden     []string `json:"hidden"`
+	IsAccepted bool     `json:"accepted,omitempty"` // until the table gets another ID
 }
 
 // noteTwins precedes the comparison of any table with a catalog, so that tables that appear together are no twins.
@@ -20,7 +21,8 @@ func (s *source) noteTwins(names []Name, catalog *Catalog) {
 	for _, n := range names {
 		p := s.tables[n]
 		columns := p.columnsIn(catalog.Definitions[n])
-		mayBeReplaced := p.Removed || p.id != "" && p.id != s.ids[n] // as when two tables swap their names
+		isAccepted := p.Twin != nil && p.Twin.IsAccepted
+		mayBeReplaced := p.Removed && !isAccepted || p.id != "" && p.id != s.ids[n] // as when two tables swap their names
 		if isNew := p.Facts == nil || mayBeReplaced; !isNew || len(columns) == 0 {
 			continue
 		}
@@ -30,14 +32,14 @@ func (s *source) noteTwins(names []Name, catalog *Catalog) {
 				continue
 			}
 			if shown := s.shownOf(n, p, s.hiddenOf(other, s.tables[other], columns)); len(shown) > 0 {
-				p.Twin = &twin{other.String(), shown}
+				p.Twin = &twin{Table: other.String(), Hidden: shown}
 			}
 		}
 	}
 }
 
 func (s *source) twinWarning(n Name, p *progress) string {
-	if p.Twin == nil || len(s.shownOf(n, p, p.Twin.Hidden)) == 0 {
+	if p.Twin == nil || p.Twin.IsAccepted || len(s.shownOf(n, p, p.Twin.Hidden)) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("table %q has the same columns as %q, and may be that table or a copy of it, but its topic %s has %.300s, which the "+

@@ -135,6 +135,28 @@ func TestAcceptedLossWarns(t *testing.T) {
 	}
 }
 
+// Goal: accepting one loss of a catalog's commits covers no later one, and an idle partition does not raise the first again.
+func TestCatalogGoesBackTwice(t *testing.T) {
+	w, accepted := newWorld(t), "none"
+	a := w.start()
+	a.deliver(w.routedRow(0, 1, "orders"))
+	for range 2 {
+		earlier := w.tables[orders]
+		for range loggedFiles - 1 {
+			a.deliver(w.routedRow(1, 2, "orders"))
+		}
+		w.tables[orders] = earlier
+		w.setOffsetsUnchanged()
+		a = a.restart(keyDismissed, accepted)
+		a.deliver(w.routedRow(0, 3, "orders"))
+		_, id, _ := strings.Cut(a.expectOf("orders", "has gone back"), " add ")
+		accepted += "," + id[:min(len(id), 8)]
+		w.setOffsetsUnchanged()
+		a = a.restart(keyDismissed, accepted)
+		a.expectOf("orders", "")
+	}
+}
+
 // Goal: setting the offsets hides no gap, whether the table gets its next record at once, later, or never. The control has missed nothing.
 func TestGapOutlastsSettingOfOffsets(t *testing.T) {
 	const places = "may lack the records of topic orders between offsets 1 and 1 of partition 0, between offsets 0 and 0 of partition 1,"

@@ -13,6 +13,7 @@ package iceberg
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,4 +128,24 @@ func (t *target) warnOfLateStart(from *topic) {
 // hasLateWarning reports whether a table has a warning of its own that it has begun after records of a topic.
 func (t *target) hasLateWarning(from *topic) bool {
 	return t.Ledger.Warnings[subjectLate+from.name] != ""
+}
+
+// warnOfGoingBack gives each such loss a warning of its own, since the user may have accepted an earlier one.
+func (t *target) warnOfGoingBack() {
+	subject := fmt.Sprintf("gone back %08x", digest(slices.Sorted(maps.Values(t.sink.readings))))
+	t.Ledger.Warn(subject, "lacks records that the sink has passed, because its catalog has gone back: "+rebuildWords)
+	t.hasGoneBack = true
+}
+
+// endGoingBack follows the commit that has stored that warning. The receipts of idle partitions would raise it again.
+func (t *target) endGoingBack() {
+	if !t.hasGoneBack {
+		return
+	}
+	for p, text := range t.sink.receipts {
+		if slices.ContainsFunc(parseReceipts(text), func(r receipt) bool { return r.name() == t.Name }) {
+			t.noteReceipt(p)
+		}
+	}
+	t.hasGoneBack = false
 }

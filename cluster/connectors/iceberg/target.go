@@ -60,8 +60,6 @@ var (
 // rebuildWords in a stored warning add the commands for that.
 const rebuildWords = "build it again"
 
-const subjectGoneBack = "gone back"
-
 // target opens a table, unless it is open.
 func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	if t := s.targets[name]; t != nil {
@@ -106,8 +104,7 @@ func (t *target) checkHistory() *table.Unusable {
 			case isDropped:
 				return errDropped
 			case t.Ledger.Sequence < r.Sequence && r.IsAccepted:
-				t.Ledger.Warn(subjectGoneBack, "lacks records that the sink has passed, because its catalog has gone back: "+rebuildWords)
-				t.hasGoneBack = true
+				t.warnOfGoingBack()
 			case t.Ledger.Sequence < r.Sequence:
 				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
 			}
@@ -254,6 +251,7 @@ func (t *target) commitRows(ctx context.Context) error {
 			t.noteReceipt(p)
 		}
 	}
+	t.endGoingBack()
 	t.sink.commits++
 	t.sink.noteWritten(t.Name)
 	t.count()
