@@ -64,7 +64,12 @@ func pipelineCopiesOnce(r *run) {
 	r.awaitEach(3, "copied")
 	start(confluent, "fourth")
 	r.awaitNewProtocol()
-	r.without(r.coordinator, func() { r.awaitEach(5, "copied") })
+	r.without(r.coordinator, func() {
+		// librdkafka may wait for a coordinator that Kafka no longer lists, until some broker's state changes:
+		// https://github.com/confluentinc/librdkafka/issues/5511
+		mayHang := func(w *worker) bool { return r.isKafka && w.client == confluent }
+		r.awaitEachOf(slices.DeleteFunc(slices.Clone(r.workers), mayHang), len(r.history()), 5, "copied")
+	})
 	for _, w := range first {
 		r.killWorker(w)
 		start(w.client, w.client)

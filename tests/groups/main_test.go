@@ -31,6 +31,7 @@ func TestMain(m *testing.M) {
 type cluster struct {
 	addresses     []string
 	kill, restart func(node int)
+	isKafka       bool
 }
 
 // Goal: Millstream keeps the guarantees of consumer groups. Method: see each scenario.
@@ -88,7 +89,7 @@ func startKafka(t *testing.T) cluster {
 		"group.consumer.min.session.timeout.ms=6000",
 	}})
 	kafkaserver.Require(t, err)
-	c := cluster{kill: func(i int) { servers[i].Kill() }, restart: func(i int) {
+	c := cluster{isKafka: true, kill: func(i int) { servers[i].Kill() }, restart: func(i int) {
 		if err := servers[i].Restart(); err != nil {
 			t.Errorf("restart Kafka: %v\n%s", err, tail(servers[i].Log()))
 		}

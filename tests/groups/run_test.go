@@ -106,9 +106,14 @@ func (r *run) awaitEach(n int, kind string) {
 
 func (r *run) awaitEachSince(from, n int, kind string) {
 	r.Helper()
+	r.awaitEachOf(r.workers, from, n, kind)
+}
+
+func (r *run) awaitEachOf(workers []*worker, from, n int, kind string) {
+	r.Helper()
 	r.await("every worker to have "+kind+" records", func() error {
 		recent := r.history()[from:].of(kind)
-		for _, w := range r.workers {
+		for _, w := range workers {
 			if got := len(recent.by(w.name)); got < n {
 				return fmt.Errorf("%s has %d of %d", w.name, got, n)
 			}
