@@ -49,7 +49,14 @@ func suite(name string, seconds int, folders string, needs []string, tests ...go
 	return step{name: name, takes: time.Duration(seconds) * time.Second, folders: strings.Fields(folders), needs: needs, tests: tests}
 }
 
-func onlyFull(s step) step { s.when = inFull; return s }
+// onlyFull gives a suite the long timeout also when it is named without `full`.
+func onlyFull(s step) step {
+	s.when = inFull
+	for i := range s.tests {
+		s.tests[i].flags = append(slices.Clip(s.tests[i].flags), "-timeout="+longTimeout)
+	}
+	return s
+}
 
 // names is the pattern for tests that begin with one of these words, after Test.
 func names(words ...string) string { return "^Test(" + strings.Join(words, "|") + ")" }

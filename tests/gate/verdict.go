@@ -96,10 +96,12 @@ func (g *gate) testOnce(step string, t goTest) (timedOut []skip, err error) {
 	return timedOut, err
 }
 
+const longTimeout = "6h"
+
 // goTest returns the results, and an error unless go test has succeeded.
 func (g *gate) goTest(t goTest) (*results, error) {
 	// The step build has vetted everything.
-	words := append([]string{"test", "-count=1", "-vet=off", "-timeout=" + g.size.choose("30m", "6h")}, t.flags...)
+	words := append([]string{"test", "-count=1", "-vet=off", "-timeout=" + g.size.choose("30m", longTimeout)}, t.flags...)
 	packages := strings.Fields(t.packages)
 	if t.tags != noTags { // the plain command stays as users type it
 		var err error
