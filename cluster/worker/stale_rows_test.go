@@ -285,6 +285,9 @@ func TestResetBeyondFormerOffset(t *testing.T) {
 		w.start()
 		w.warns("lake", lostTombstones)
 		w.accept("lake")
+		w.warns("lake", "may lack the records") // the table's own warning has an ID
+		_, id, _ := strings.Cut(w.warnsOnce("lake", "between offsets 1 and 1"), " add ")
+		w.ok(w.patch("lake", "warnings.dismissed", strings.Fields(id)[0]))
 		w.warns("lake", "")
 		w.create("new", icebergOfT+" mode=upsert")
 		w.warns("new", "")
