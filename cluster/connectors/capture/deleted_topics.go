@@ -161,8 +161,8 @@ func (s *source) wasDeleted(ctx context.Context, p *progress, topic, id string, 
 
 // noteDeletion keeps an earlier reason too, so that nobody dismisses the warning for that reason alone.
 func (p *progress) noteDeletion() {
-	switch {
-	case p.Why == "", p.Why == foundDifferent:
+	switch p.Why {
+	case "", foundDifferent:
 		p.Why = topicDeleted
 	default:
 		p.Why = withReason(p.Why, topicDeleted)

@@ -31,9 +31,9 @@ func (s *Settings) readHidingPatterns() (all []hidingPattern) {
 		keys = append(keys, m.key)
 	}
 	for _, key := range keys {
-		for _, text := range s.Config.List(key) {
+		for _, text := range s.List(key) {
 			parts := plainColumn.FindStringSubmatch(text)
-			if parts == nil || slices.Contains(s.Config.List(transform.OptionalKey), text) {
+			if parts == nil || slices.Contains(s.List(transform.OptionalKey), text) {
 				continue
 			}
 			table, ofTable := compile(key, parts[1:])
