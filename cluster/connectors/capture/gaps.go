@@ -139,7 +139,10 @@ func (s *source) save(ctx context.Context, n Name) error {
 
 func (s *source) addGap(ctx context.Context, n Name, g Gap) error {
 	p := s.tables[n]
-	if p == nil || !p.covers() || p.Plus(g) == p.Gap {
+	if p == nil || !p.covers() {
+		return nil
+	}
+	if hasEnded := p.endAcceptedTwin(g); !hasEnded && p.Plus(g) == p.Gap {
 		return nil
 	}
 	s.task.Logger.Warn("table has changed without records", "topic", s.settings.Topic(n), "err", g.Why)

@@ -82,14 +82,15 @@ func (s *source) compareHidden(n Name, p *progress, d *Definition) (changed bool
 		formers, presents := p.Renames.names()
 		lost := s.hiddenOf(n, p, without(was, columns, formers))
 		for former, present := range p.Renames.resolved(was) { // a hidden column may be lost under its new name
-			if s.hides(n, p, former) && len(without([]string{present}, columns, formers)) > 0 {
+			if s.hides(n, p, former) && !slices.Contains(columns, present) {
 				lost = append(lost, former)
 			}
 		}
 		gained := s.shownOf(n, p, without(columns, was, presents))
 		gone := without(h.Gained, columns)
 		if len(gone) > 0 { // their values may have moved again, or back
-			h.Lost, h.Gained = without(h.Lost, columns), union(without(h.Gained, gone), without(columns, was))
+			added := without(columns, was)
+			h.Lost, h.Gained = without(h.Lost, added), union(without(h.Gained, gone), added)
 		}
 		if len(lost) > 0 && len(gained) > 0 {
 			h.Lost, h.Gained = union(h.Lost, lost), union(h.Gained, gained)

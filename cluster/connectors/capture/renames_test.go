@@ -97,6 +97,10 @@ func TestExposure(t *testing.T) {
 		"a rename undone":   {"id mail>a phone; id a>mail phone; id mail phone later", "mail", "", "mail"},
 		"renamed, replaced": {"id mail>a phone; id b phone", "mail", "mail", "mail|b"},
 		"the name returns":  {"id a phone; id a mail phone", "mail", "mail", "mail|a"},
+		"returns, replaced": {"id a phone; id a mail phone; id b mail phone", "mail", "mail", "mail|b"},
+		"returns, renamed":  {"id a phone; id a mail phone; id a>b mail phone", "mail", "mail", "mail|b"},
+		"returns, one less": {"id a x phone; id a x mail phone; id a mail phone", "mail", "mail", "mail|a"},
+		"swapped, replaced": {"id mail>phone phone>mail; id x mail", "mail", "mail", "mail|x"},
 		"undone":            {"id a phone; id mail phone", "mail", "", "mail"},
 		"a drop":            {"id phone; id phone later", "mail", "", "mail"},
 		"an addition":       {"id mail phone later", "mail", "", "mail"},
@@ -138,6 +142,22 @@ func TestTwin(t *testing.T) {
 		s.tables[former] = &progress{}
 		if s.migrate(former, columns); (s.tables[former].Twin != nil) != warns {
 			t.Errorf("with %s, it warns: %v", columns, !warns)
+		}
+	}
+}
+
+// Goal: an accepted twin warns again once it may have been replaced, also without IDs. The control has only the gap from before.
+func TestAcceptedTwin(t *testing.T) {
+	swap, n := Gap{Why: "it was renamed", Removed: true}, Name{Table: "other"}
+	for later, warns := range map[Gap]bool{swap: true, {}: false} {
+		s, p := sourceThatHides("t.mail"), &progress{}
+		s.tables[n], p.Gap = p, swap
+		if s.migrate(n, "id mail phone"); !s.dismissExposure(n, p) {
+			t.Fatal("the new table has no warning")
+		}
+		p.endAcceptedTwin(later)
+		if s.migrate(n, "id mail phone"); (s.twinWarning(n, p) != "") != warns {
+			t.Errorf("after %+v, it warns: %v", later, !warns)
 		}
 	}
 }

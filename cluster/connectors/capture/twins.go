@@ -12,7 +12,7 @@ import (
 type twin struct {
 	Table      string   `json:"table"`
 	Hidden     []string `json:"hidden"`
-	IsAccepted bool     `json:"accepted,omitempty"` // until the table gets another ID
+	IsAccepted bool     `json:"accepted,omitempty"` // until the table may have been replaced
 }
 
 // noteTwins precedes the comparison of any table with a catalog, so that tables that appear together are no twins.
@@ -36,6 +36,15 @@ func (s *source) noteTwins(names []Name, catalog *Catalog) {
 			}
 		}
 	}
+}
+
+// endAcceptedTwin reports whether a new gap has ended an acceptance. MySQL's tables have no IDs, so only a gap shows that one was replaced.
+func (p *progress) endAcceptedTwin(g Gap) bool {
+	ends := g.Removed && p.Twin != nil && p.Twin.IsAccepted
+	if ends {
+		p.Twin = nil
+	}
+	return ends
 }
 
 func (s *source) twinWarning(n Name, p *progress) string {
