@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
@@ -155,6 +156,22 @@ func TestCatalogGoesBackTwice(t *testing.T) {
 		a = a.restart(keyDismissed, accepted)
 		a.expectOf("orders", "")
 	}
+}
+
+// Goal: a second restore, which brings back what the first has taken, does not hide the loss of the commits between the two.
+func TestCatalogGoesToNewerBackup(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.routedRow(0, 1, "orders"))
+	older := w.tables[orders]
+	a.deliver(w.routedRow(0, 2, "orders"))
+	newer := w.tables[orders]
+	w.tables[orders], w.now = older, w.now.Add(time.Minute)
+	w.setOffsetsUnchanged()
+	a.restart().deliver(w.routedRow(0, 3, "orders"))
+	w.tables[orders] = newer
+	_, err := w.open("node")
+	expectError(t, err, connect.ErrFatal, "has gone back")
 }
 
 // Goal: setting the offsets hides no gap, whether the table gets its next record at once, later, or never. The control has missed nothing.

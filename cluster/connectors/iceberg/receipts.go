@@ -20,20 +20,20 @@ import (
 )
 
 // maxHeadBytes bounds the receipts and the passage, which precede the roster.
-const maxHeadBytes = 600
+const maxHeadBytes = 700
 
 // receipt is stored.
 type receipt struct {
 	Namespace string `json:"n"`
 	Table     string `json:"t"`
 	UUID      uint32 `json:"u"` // a checksum
-	Sequence  int64  `json:"s"`
+	Stamp     int64  `json:"s"` // see table.Ledger.Stamp
 	// IsAccepted means that a user has since set the offset unchanged, so a table that lacks the commit only warns.
 	IsAccepted bool `json:"a,omitempty"`
 }
 
-func receiptOf(name iceberg.Name, m *iceberg.Metadata, sequence int64) receipt {
-	return receipt{Namespace: name.Namespace, Table: name.Table, UUID: crc32.ChecksumIEEE([]byte(m.UUID)), Sequence: sequence}
+func receiptOf(name iceberg.Name, m *iceberg.Metadata, stamp int64) receipt {
+	return receipt{Namespace: name.Namespace, Table: name.Table, UUID: crc32.ChecksumIEEE([]byte(m.UUID)), Stamp: stamp}
 }
 
 func (r receipt) name() iceberg.Name { return iceberg.Name{Namespace: r.Namespace, Table: r.Table} }

@@ -99,13 +99,13 @@ func (t *target) checkHistory() *table.Unusable {
 			if r.name() != t.Name {
 				continue
 			}
-			switch isDropped := m == nil || receiptOf(t.Name, m, r.Sequence).UUID != r.UUID; {
+			switch isDropped := m == nil || receiptOf(t.Name, m, r.Stamp).UUID != r.UUID; {
 			case isDropped && r.IsAccepted: // warnIfDropped follows its first row
 			case isDropped:
 				return errDropped
-			case t.Ledger.Sequence < r.Sequence && r.IsAccepted:
+			case t.Ledger.Stamp() < r.Stamp && r.IsAccepted:
 				t.warnOfGoingBack()
-			case t.Ledger.Sequence < r.Sequence:
+			case t.Ledger.Stamp() < r.Stamp:
 				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
 			}
 		}
@@ -126,7 +126,7 @@ func modeName(upsert bool) string {
 func (t *target) noteReceipt(p connect.Partition) {
 	if t.sink.receipts != nil {
 		hasRows := len(t.topics) > 0
-		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Sequence), hasRows)
+		t.sink.receipts[p] = withReceipt(t.sink.receipts[p], receiptOf(t.Name, t.Metadata(), t.Ledger.Stamp()), hasRows)
 	}
 }
 

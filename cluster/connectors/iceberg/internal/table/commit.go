@@ -112,8 +112,9 @@ func (t *Table) publish(ctx context.Context, e *edit) error {
 	if err != nil {
 		return err
 	}
-	ledger := t.Ledger
-	ledger.Snapshot, ledger.Sequence, s.TimestampMs = s.ID, s.Sequence, max(t.env.Now().UnixMilli(), t.base.LastUpdatedMs)
+	ledger, nowMs := t.Ledger, t.env.Now().UnixMilli()
+	s.TimestampMs = max(nowMs, t.base.LastUpdatedMs)
+	ledger.Snapshot, ledger.Sequence, ledger.StampMs = s.ID, s.Sequence, max(nowMs, ledger.Stamp()+1)
 	change.Snapshot, change.Properties[ledgerProperty] = &s, ledger.String()
 	next, failure := t.env.Catalog.Commit(ctx, t.base, change)
 	if failure != nil {

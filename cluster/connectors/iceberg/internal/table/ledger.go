@@ -21,6 +21,8 @@ type Ledger struct {
 	// Snapshot and Sequence are those of the sink's last commit, or 0.
 	Snapshot int64 `json:"snapshot"`
 	Sequence int64 `json:"sequence"`
+	// StampMs is the time of that commit, but later than any before; see Stamp.
+	StampMs int64 `json:"stamp,omitempty"`
 
 	Upsert bool `json:"upsert,omitempty"`
 	Raw    bool `json:"raw,omitempty"` // values are not taken apart
@@ -63,6 +65,10 @@ type Route struct {
 	// End is an offset before which the table has the route's records, or has warned. For the latest route, Next is one too.
 	End int64 `json:"end,omitempty"`
 }
+
+// Stamp grows with each commit of the sink. Unlike Sequence, it is not used again after the catalog has gone back, so it also shows that
+// a table lacks a commit if a second restore has brought back those that the first has taken.
+func (l Ledger) Stamp() int64 { return max(l.StampMs, l.Sequence) }
 
 // maxWarnings bounds the Ledger.
 const maxWarnings = 50
