@@ -53,6 +53,8 @@ func (p profiles) named(w nethttp.ResponseWriter, r *nethttp.Request) {
 		nethttp.Error(w, "no profile "+strconv.Quote(name)+"; /debug/pprof/ lists them", nethttp.StatusNotFound)
 		return
 	}
+	// An overloaded node is slow to collect and to write it. If this fails, the usual deadline holds.
+	_ = nethttp.NewResponseController(w).SetWriteDeadline(time.Now().Add(maxProfileTime))
 	if name == "heap" && r.FormValue("gc") == "1" {
 		runtime.GC()
 	}
