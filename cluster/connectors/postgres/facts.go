@@ -168,8 +168,10 @@ func (d *database) compareColumns(ctx context.Context, r capture.Recorded, was, 
 				array(leaves), name)
 			if err != nil {
 				return capture.Gap{}, err
-			} else if len(a) > 0 || rewritten {
+			} else if len(a) > 0 {
 				why = "column %q was added with a default"
+			} else if rewritten { // a rewrite stores the default in the rows, and leaves no sign of it
+				why = "column %q was added with a default, or before a rewrite of the table"
 			}
 		}
 		if why != "" {
