@@ -165,6 +165,14 @@ func TestHistoryOfDiskSnapshot(t *testing.T) {
 	if said := string(s.connect("describe", "file")); strings.Contains(said, "--older-copy") {
 		t.Errorf("the node has noticed the snapshot: %s", said)
 	}
+	goBack() // the targets now have the offsets of a branch that the snapshot does not know
+	s.send(10)
+	s.each("resume")
+	for name := range s.all {
+		if !slices.Contains([]string{"mongodb", "nats", "http", "s3", "keyed"}, name) { // the last two wait for their remedies
+			s.awaitSaying(name, "never sent")
+		}
+	}
 }
 
 // snapshot saves the data of the killed node. goBack spares the anchor and removes the stamp, by which the node would notice a copy.

@@ -101,7 +101,8 @@ func (s *sink) Remembered(_ context.Context, records []connect.Record) (forks.En
 		if err != nil {
 			return nil, fmt.Errorf("writing %s: %w", name, err)
 		}
-		ends[p] = max(ends[p], out.partition(p).next(s.readings[p]))
+		w := out.partition(p)
+		ends[p] = max(ends[p], w.next(s.readings[p]), forks.Remembered(w.Reading, w.Next, s.readings[p]))
 	}
 	return ends, nil
 }

@@ -95,7 +95,10 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
 	}
 	// A table that is certainly left has a warning of its own, and cannot be built again.
 	isLeft := s.reach.whyLeft(name, topicsOf(ledger), "") != ""
-	if err == nil && !isLeft && (s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger)) {
+	mayWarn := func() bool {
+		return s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger) || s.hasGoneBack(name, ledger)
+	}
+	if err == nil && !isLeft && mayWarn() {
 		_, err = s.target(ctx, name)
 	}
 	if errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign) {

@@ -45,6 +45,7 @@ func (t *target) resume() {
 			continue
 		case was == is:
 			at.next = history.Covered(stored.Reading, record.Offset(stored.Next), reading)
+			at.stored = history.Remembered(stored.Reading, record.Offset(stored.Next), reading)
 			if hasRecords := stored.Next > 0; hasRecords && !t.hasGoneBack { // otherwise the offset is stored only for its routes
 				t.noteReceipt(p) // the last attempt may have ended before it could
 			}
@@ -132,8 +133,12 @@ func (t *target) hasLateWarning(from *topic) bool {
 
 // warnOfGoingBack gives each such loss a warning of its own, since the user may have accepted an earlier one.
 func (t *target) warnOfGoingBack() {
-	subject := fmt.Sprintf("gone back %08x", digest(slices.Sorted(maps.Values(t.sink.readings))))
-	t.Ledger.Warn(subject, "lacks records that the sink has passed, because its catalog has gone back: "+rebuildWords)
+	subject := fmt.Sprintf("gone back %08x", digest(slices.Sorted(maps.Values(t.sink.readings)), t.sink.lastStamp(t.Name)))
+	others := ""
+	if t.sink.hasUncheckedTables() {
+		others = ", and so may tables that have been idle for too long to be checked"
+	}
+	t.Ledger.Warn(subject, "lacks records that the sink has passed, because its catalog has gone back"+others+": "+rebuildWords)
 	t.hasGoneBack = true
 }
 
@@ -143,7 +148,8 @@ func (t *target) endGoingBack() {
 		return
 	}
 	for p, text := range t.sink.receipts {
-		if slices.ContainsFunc(parseReceipts(text), func(r receipt) bool { return r.name() == t.Name }) {
+		_, roster := cutRoster(text)
+		if parseStamps(roster).of(t.Name) != 0 || slices.ContainsFunc(parseReceipts(text), func(r receipt) bool { return r.name() == t.Name }) {
 			t.noteReceipt(p)
 		}
 	}

@@ -2,8 +2,8 @@ package iceberg
 
 // The sink's own offsets pass a record once a table has it. If that table is then dropped while no task runs, or its catalog is restored,
 // the table's offsets go with it, and a new table would lack the earlier records. So each partition's committed offset has a receipt of
-// the latest commits that had its records. The same text has the partition's passage and its roster; see routes.go and
-// roster.go.
+// the latest commits that had its records. The same text has the partition's passage and its roster; see routes.go,
+// roster.go and stamps.go.
 
 import (
 	"bytes"
@@ -134,7 +134,7 @@ func withPassage(text string, p passage) string {
 func withReceipt(text string, r receipt, isListed bool) string {
 	_, roster := cutRoster(text)
 	if isListed {
-		roster = withTable(roster, r.name())
+		roster = withStamp(withTable(roster, r.name()), r.name(), r.Stamp)
 	}
 	others := slices.DeleteFunc(parseReceipts(text), func(other receipt) bool { return other.name() == r.name() })
 	return joinRoster(receiptText(slices.Insert(others, 0, r), parsePassage(text)), roster)

@@ -10,6 +10,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
 	"github.com/millstream-io/millstream/cluster/internal/history"
@@ -17,10 +18,12 @@ import (
 )
 
 const (
-	// rosterSeparator precedes the roster in a partition's text.
+	// rosterSeparator precedes the roster in a partition's text, and the stamps that follow it; see stamps.go.
 	rosterSeparator = "."
 	maxRosterBytes  = history.MaxReceiptBytes - maxHeadBytes - len(rosterSeparator)
-	hashBits        = 32
+	// maxHashesBytes leaves the stamps room to say that they have none.
+	maxHashesBytes = maxRosterBytes - len(rosterSeparator+"AQ")
+	hashBits       = 32
 	// certainOdds is how many new tables a roster must tell apart for each mistake, so that its finding counts as certain.
 	certainOdds = 5000
 )
@@ -32,6 +35,7 @@ type roster struct {
 }
 
 func parseRoster(text string) (r roster) {
+	text, _, _ = strings.Cut(text, rosterSeparator)
 	rest, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(rest) == 0 || rest[0] > hashBits {
 		return r
@@ -76,13 +80,14 @@ func withTable(text string, name iceberg.Name) string {
 		return text
 	}
 	r.hashes = slices.Insert(r.hashes, at, hash)
-	for text = r.String(); len(text) > maxRosterBytes; text = r.String() {
+	stamps := parseStamps(text)
+	for text = r.String(); len(text) > maxHashesBytes; text = r.String() {
 		for i := range r.hashes {
 			r.hashes[i] >>= 1
 		}
 		r.shift, r.hashes = r.shift+1, slices.Compact(r.hashes)
 	}
-	return text
+	return stamps.after(text)
 }
 
 const (
@@ -97,7 +102,10 @@ func (s *sink) addToRosters(name iceberg.Name, ledger table.Ledger) {
 		stored := ledger.Offsets[offsetKey(p)]
 		if from := s.topics[p.Topic]; from != nil && stored.TopicID == from.ID && max(stored.Next, stored.Former) > 0 {
 			head, roster := cutRoster(text)
-			s.receipts[p] = joinRoster(head, withTable(roster, name))
+			if roster = withTable(roster, name); parseStamps(roster).of(name) == 0 {
+				roster = withStamp(roster, name, ledger.Stamp())
+			}
+			s.receipts[p] = joinRoster(head, roster)
 		}
 	}
 }

@@ -211,7 +211,7 @@ func (s *sink) Remembered(ctx context.Context, records []connect.Record) (histor
 	ends := history.Ends{}
 	for _, t := range s.targets {
 		for p, at := range t.progress {
-			ends[p] = max(ends[p], at.next)
+			ends[p] = max(ends[p], at.next, at.stored)
 		}
 	}
 	return ends, nil
@@ -340,7 +340,7 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string {
-	all := slices.Concat(s.idleWarnings(), s.leftWarnings(), s.sharedGapWarnings())
+	all := slices.Concat(s.idleWarnings(), s.leftWarnings(), s.sharedGapWarnings(), s.uncheckedWarnings())
 	for _, t := range s.targets {
 		all = append(all, t.warnings()...)
 	}

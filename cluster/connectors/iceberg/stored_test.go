@@ -21,6 +21,9 @@ const (
 	receiptFile  = "receipt.txt"
 	// routedReceiptFile has a passage and a roster too.
 	routedReceiptFile = "routed-receipt.txt"
+	// stampedReceiptFile has the stamps of two tables.
+	stampedReceiptFile = "stamped-receipt.txt"
+	sampleStamp        = 1_799_441_400_000
 )
 
 var samplePassage = passage{start: history.Start{Offset: 3, IsLate: true}, end: 9, spans: []span{{1, 4, 9}, {2, 0, 4}}}
@@ -46,6 +49,9 @@ func writeSample(t *testing.T, folder string) {
 	must(t, os.WriteFile(filepath.Join(folder, receiptFile), []byte(w.receipts[second[0].Place.Partition]), 0o644))
 	routed := withReceipt(receiptText(nil, samplePassage), receipt{Namespace: orders.Namespace, Table: orders.Table}, true)
 	must(t, os.WriteFile(filepath.Join(folder, routedReceiptFile), []byte(routed), 0o644))
+	stamped := withReceipt(withReceipt("", receipt{Namespace: orders.Namespace, Table: orders.Table, Stamp: sampleStamp}, true),
+		receipt{Namespace: orders.Namespace, Table: "later", Stamp: sampleStamp + 60_000}, true)
+	must(t, os.WriteFile(filepath.Join(folder, stampedReceiptFile), []byte(stamped), 0o644))
 	for _, key := range w.store.Keys() {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(folder, key)), 0o755))
 		must(t, os.WriteFile(filepath.Join(folder, key), w.object(root+key), 0o644))
@@ -101,5 +107,15 @@ func TestStoredPassageAndRoster(t *testing.T) {
 	_, encoded := cutRoster(string(text))
 	if p, r := parsePassage(string(text)), parseRoster(encoded); !reflect.DeepEqual(p, samplePassage) || !r.has(orders) || len(r.hashes) != 1 {
 		t.Errorf("passage %+v, roster %+v", p, r)
+	}
+}
+
+// Goal: every later build reads the stamps of the first format.
+func TestStoredStamps(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(sampleFolder, stampedReceiptFile))
+	must(t, err)
+	_, encoded := cutRoster(string(text))
+	if s := parseStamps(encoded); s.of(orders) != sampleStamp || len(s.tables) != 2 || s.isPartial || !parseRoster(encoded).has(orders) {
+		t.Errorf("stamps %+v", s)
 	}
 }

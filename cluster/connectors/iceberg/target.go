@@ -45,7 +45,8 @@ type progress struct {
 	partition connect.Partition
 	topic     *topic
 	next      record.Offset // with the buffered records
-	first     record.Offset // of those
+	stored    record.Offset // when the table was opened; see history.Remembered
+	first     record.Offset // of the buffered records
 	isHeld    bool          // there are some
 	hasMoved  bool          // next is not stored
 	former    record.Offset // the table's next offset before a user set the sink's
@@ -109,6 +110,9 @@ func (t *target) checkHistory() *table.Unusable {
 				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
 			}
 		}
+	}
+	if t.sink.hasGoneBack(t.Name, t.Ledger) {
+		t.warnOfGoingBack()
 	}
 	if mode := t.sink.task.Config[keyMode]; t.Ledger.Version > 0 && mode != modeAuto && mode != modeName(t.Ledger.Upsert) {
 		return &table.Unusable{Why: "it was written with mode=" + modeName(t.Ledger.Upsert)}

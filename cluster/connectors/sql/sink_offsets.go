@@ -33,10 +33,13 @@ type offsetStore struct {
 	attempt string // its random name, in the column life
 	ids     map[connect.Partition]string
 	next    map[connect.Partition]record.Offset
+
+	remembered history.Ends // next, or more; see history.Remembered
 }
 
 func (b *offsetStore) open(connector string, parts []connect.Partition) error {
 	b.attempt, b.ids, b.next = rand.Text(), map[connect.Partition]string{}, map[connect.Partition]record.Offset{}
+	b.remembered = history.Ends{}
 	byID := map[string]connect.Partition{}
 	var ids []string
 	for _, p := range parts {
@@ -105,6 +108,7 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 		}
 		p, stored := byID[cellText(row[0])], cellText(row[2])
 		b.next[p] = history.Covered(stored, record.Offset(next), b.readings[p])
+		b.remembered[p] = history.Remembered(stored, record.Offset(next), b.readings[p])
 		if err := b.checkKeys(p, stored, record.Offset(next)); err != nil {
 			blocked = append(blocked, err)
 		} else if err := b.convert(p, stored); err != nil {
@@ -116,7 +120,7 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 
 // Remembered implements connect.Skipper.
 func (s *sink) Remembered(context.Context, []connect.Record) (history.Ends, error) {
-	return s.offsetStore.next, nil
+	return s.offsetStore.remembered, nil
 }
 
 // Routes implements connect.Skipper.
@@ -180,7 +184,7 @@ func (b *offsetStore) write(records []connect.Record, rows func() error) error {
 		return err
 	}
 	for p, offset := range next {
-		b.next[p] = offset
+		b.next[p], b.remembered[p] = offset, offset
 	}
 	return nil
 }

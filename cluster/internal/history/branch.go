@@ -80,6 +80,17 @@ func Covered(stored string, next record.Offset, current string) record.Offset {
 	return now.Shared(then, next)
 }
 
+// Remembered is Covered for connect.Skipper. If the target has a branch that has left the current one, the sink has gone back to before
+// that fork once more. All stored offsets then count, so that the runner notices it.
+func Remembered(stored string, next record.Offset, current string) record.Offset {
+	was, then := Split(stored)
+	is, now := Split(current)
+	if was == is && then.ID != "" && then.Parent == now.ID {
+		return next
+	}
+	return Covered(stored, next, current)
+}
+
 // Branches makes the sink that embeds it a connect.Bookkeeper. In the zero value all partitions are originals.
 type Branches struct{ byPartition map[connect.Partition]Branch }
 
