@@ -82,7 +82,7 @@ func (s *source) compareHidden(n Name, p *progress, d *Definition) (changed bool
 		formers, presents := p.Renames.names()
 		lost := s.hiddenOf(n, p, without(was, columns, formers))
 		for former, present := range p.Renames.resolved(was) { // a hidden column may be lost under its new name
-			if s.hides(n, p, former) && !slices.Contains(columns, present) {
+			if s.hides(n, p, former) && !slices.Contains(columns, present) && !p.Renames.leadsOn(present, was, columns) {
 				lost = append(lost, former)
 			}
 		}

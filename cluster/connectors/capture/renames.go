@@ -59,3 +59,13 @@ func (r renames) resolved(columns []string) iter.Seq2[string, string] {
 		}
 	}
 }
+
+// leadsOn reports whether a column was renamed between two lists of columns, to a name that is new in the second.
+func (r renames) leadsOn(name string, before, after []string) bool {
+	for former, present := range r.resolved(after) {
+		if former == name && !slices.Contains(before, present) {
+			return true
+		}
+	}
+	return false
+}

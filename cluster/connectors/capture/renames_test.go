@@ -101,6 +101,8 @@ func TestExposure(t *testing.T) {
 		"returns, renamed":  {"id a phone; id a mail phone; id a>b mail phone", "mail", "mail", "mail|b"},
 		"returns, one less": {"id a x phone; id a x mail phone; id a mail phone", "mail", "mail", "mail|a"},
 		"swapped, replaced": {"id mail>phone phone>mail; id x mail", "mail", "mail", "mail|x"},
+		"undone, one more":  {"id mail>a phone; id a>mail phone x", "mail", "", "mail"},
+		"renamed, one more": {"id mail>a phone; id a>b phone x", "mail|b", "", "mail|b"},
 		"undone":            {"id a phone; id mail phone", "mail", "", "mail"},
 		"a drop":            {"id phone; id phone later", "mail", "", "mail"},
 		"an addition":       {"id mail phone later", "mail", "", "mail"},

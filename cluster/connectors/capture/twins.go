@@ -40,7 +40,7 @@ func (s *source) noteTwins(names []Name, catalog *Catalog) {
 
 // endAcceptedTwin reports whether a new gap has ended an acceptance. MySQL's tables have no IDs, so only a gap shows that one was replaced.
 func (p *progress) endAcceptedTwin(g Gap) bool {
-	ends := g.Removed && p.Twin != nil && p.Twin.IsAccepted
+	ends := g.Removed && p.id == "" && p.Twin != nil && p.Twin.IsAccepted
 	if ends {
 		p.Twin = nil
 	}

@@ -136,7 +136,7 @@ func (t *target) warnOfGoingBack() {
 	subject := fmt.Sprintf("gone back %08x", digest(slices.Sorted(maps.Values(t.sink.readings)), t.sink.lastStamp(t.Name)))
 	others := ""
 	if t.sink.hasUncheckedTables() {
-		others = ", and so may tables that have been idle for too long to be checked"
+		others = ", and so may other tables, since the sink writes too many to check all"
 	}
 	t.Ledger.Warn(subject, "lacks records that the sink has passed, because its catalog has gone back"+others+": "+rebuildWords)
 	t.hasGoneBack = true

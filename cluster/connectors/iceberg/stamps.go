@@ -120,6 +120,6 @@ func (s *sink) uncheckedWarnings() []string {
 	if !isShown || !s.hasUncheckedTables() {
 		return nil
 	}
-	return []string{fmt.Sprintf("the sink writes too many tables to notice if one that has long been idle is restored in its catalog, and "+
+	return []string{fmt.Sprintf("the sink writes too many tables to notice each one that is restored in its catalog, and "+
 		"then lacks rows: build each table again that you restore. To accept this, add %s to %s", id, keyDismissed)}
 }

@@ -111,8 +111,10 @@ func (b *offsetStore) take(connector string, ids []string, byID map[string]conne
 		b.remembered[p] = history.Remembered(stored, record.Offset(next), b.readings[p])
 		if err := b.checkKeys(p, stored, record.Offset(next)); err != nil {
 			blocked = append(blocked, err)
-		} else if err := b.convert(p, stored); err != nil {
-			return err
+		} else if stored != b.readings[p] && !b.isOfLaterBranch(p) {
+			if err := b.convert(p); err != nil {
+				return err
+			}
 		}
 	}
 	return errors.Join(blocked...)
@@ -138,11 +140,12 @@ func (b *offsetStore) checkKeys(p connect.Partition, stored string, next record.
 	return nil
 }
 
+// isOfLaterBranch reports whether a partition's row shows that the sink has gone back. It stays until the first write, so that an attempt
+// that fails before the runner has seen it erases no evidence.
+func (b *offsetStore) isOfLaterBranch(p connect.Partition) bool { return b.remembered[p] > b.next[p] }
+
 // convert stores a partition's offset under the current identifier.
-func (b *offsetStore) convert(p connect.Partition, stored string) error {
-	if stored == b.readings[p] {
-		return nil
-	}
+func (b *offsetStore) convert(p connect.Partition) error {
 	st := b.db.statement("UPDATE ", b.db.table(b.name), fmt.Sprintf(" SET next_offset = %d, reading = ", b.next[p])).arg(b.readings[p])
 	_, err := b.db.exec(st.add(" WHERE life = ").arg(b.attempt).add(" AND id = ").arg(b.ids[p])) // the first write notices a takeover
 	return err
@@ -168,6 +171,11 @@ func (b *offsetStore) write(records []connect.Record, rows func() error) error {
 	st := b.db.statement("UPDATE ", b.db.table(b.name), " SET next_offset = CASE id")
 	var ids []string
 	for p, offset := range next {
+		if b.isOfLaterBranch(p) {
+			if err := b.convert(p); err != nil {
+				return fmt.Errorf("convert the offsets in the table %q: %v", b.name, err) // %v: no record is at fault
+			}
+		}
 		ids = append(ids, b.ids[p])
 		st.add(fmt.Sprintf(" WHEN '%s' THEN %d", b.ids[p], offset))
 	}
