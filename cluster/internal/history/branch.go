@@ -81,12 +81,13 @@ func Covered(stored string, next record.Offset, current string) record.Offset {
 }
 
 // Remembered is Covered for connect.Skipper. If the target has a branch that has left the current one, the sink has gone back to before
-// that fork once more. All stored offsets then count, so that the runner notices it.
+// that fork once more. All stored offsets then count, and the first of that branch, so that the runner notices it even if that branch
+// has no record.
 func Remembered(stored string, next record.Offset, current string) record.Offset {
 	was, then := Split(stored)
 	is, now := Split(current)
 	if was == is && then.ID != "" && then.Parent == now.ID {
-		return next
+		return max(next, then.Start+1)
 	}
 	return Covered(stored, next, current)
 }

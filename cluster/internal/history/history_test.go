@@ -126,3 +126,17 @@ func FuzzSplit(f *testing.F) {
 		}
 	})
 }
+
+// Goal: a target that has a branch of the sink's history claims more than that history, also without a record of the branch. The controls
+// are the branch itself, its sibling, and another reading.
+func TestRememberedOfLaterBranch(t *testing.T) {
+	child, sibling := history.Branch{}.Fork(15, "first").String(), history.Branch{}.Fork(15, "second").String()
+	for _, c := range []struct {
+		current    string
+		next, want record.Offset
+	}{{"a", 25, 25}, {"a", 15, 16}, {"a" + child, 15, 15}, {"a" + sibling, 25, 15}, {"b", 25, 0}} {
+		if got := history.Remembered("a"+child, c.next, c.current); got != c.want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
