@@ -109,22 +109,24 @@ func coordinatorsLogs(w *world, n *node) (float64, error) {
 	return float64(sizes["__consumer_offsets"] + sizes["__transaction_state"]), err
 }
 
-// growthOf compares the lowest values of the second and the last quarter. In the first, caches fill; and the lowest values leave out
-// garbage and requests under way.
+// growthOf compares the floors of the second and the last quarter; in the first, caches fill. A floor is the second lowest value, which
+// leaves out garbage and requests under way, and also a single dip, as while a task moves.
 func growthOf(samples []float64) (floors []float64, growth float64) {
 	for quarter := range 4 {
-		floors = append(floors, slices.Min(samples[quarter*len(samples)/4:(quarter+1)*len(samples)/4]))
+		sorted := slices.Sorted(slices.Values(samples[quarter*len(samples)/4 : (quarter+1)*len(samples)/4]))
+		floors = append(floors, sorted[min(1, len(sorted)-1)])
 	}
 	return floors, floors[3] - floors[1]
 }
 
-// Goal: a leak is found beneath garbage, and garbage alone is none. Method: a sawtooth, with and without a slope.
+// Goal: a leak is found beneath garbage, and garbage or a dip alone is none. Method: a sawtooth with dips, with and without a slope.
 func TestGrowthIsFound(t *testing.T) {
 	for _, slope := range []int{0, 1} {
 		var samples []float64
 		for i := range 400 {
 			samples = append(samples, float64(i%10*1000+slope*i))
 		}
+		samples[105], samples[305] = -1000, -500
 		if _, growth := growthOf(samples); growth != float64(200*slope) {
 			t.Errorf("with the slope %d it grows by %f", slope, growth)
 		}
