@@ -121,6 +121,7 @@ func TestDroppedTableAfterOffsetsAreSet(t *testing.T) {
 	w.mustCall("PATCH", path, json.RawMessage(w.mustCall("GET", path, nil)))
 	w.command("millstream iceberg rm " + w.sink + ".t0 --yes")
 	w.command("millstream connect resume " + w.sink)
+	w.awaitWarning("cannot find 1 of the tables")
 	f.send(1, toTable)
 	w.awaitWarning(`.t0" was dropped and has been created again`)
 	if warnings := w.task().Warnings; len(warnings) != 1 {

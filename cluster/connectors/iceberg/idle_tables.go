@@ -1,40 +1,104 @@
 package iceberg
 
 // If transforms or a field choose the tables, the settings do not name them, and the receipts have only the latest ones, and none after a
-// reset. A table that no record reaches may still have something to say, so the task searches the catalog for those.
+// reset. A table that no record reaches may still have something to say, so the task searches the catalog for those when
+// it starts, and then looks at its own ones in turn.
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
 
+// idleWatch has the sink's tables that are not open. Like the open ones, they are looked at again and again.
+type idleWatch struct {
+	queue    []iceberg.Name // the next is first
+	due      time.Time
+	failure  error                  // of a listing
+	failures map[iceberg.Name]error // until the table's next turn
+}
+
+func (w *idleWatch) add(name iceberg.Name) {
+	if len(w.queue) < maxOpenTables {
+		w.queue = append(w.queue, name)
+	}
+}
+
 // openIdle opens the tables that may have to warn. It continues after an error, since no record may ever need that table.
-func (s *sink) openIdle(ctx context.Context) (first error) {
+func (s *sink) openIdle(ctx context.Context) {
+	s.idle = idleWatch{due: s.task.Now().Add(lookAgainTime), failures: map[iceberg.Name]error{}}
+	s.beginNameless()
 	formats := map[iceberg.Name]bool{}
 	for _, text := range s.router.tables {
 		formats[s.router.split(text)] = true
 	}
-	if s.task.Config.Bool(keyDynamic) { // a field may name any namespace, and a whole catalog is too large to search
+	if s.task.Config.Bool(keyDynamic) { // a field may name any namespace; see searchNameless for the others
 		for name := range s.targets {
 			formats[iceberg.Name{Namespace: name.Namespace, Table: topicPlaceholder}] = true
 		}
 	}
+	names := map[iceberg.Name]bool{}
 	for format := range formats {
-		names, err := s.tablesLike(ctx, format)
-		first = cmp.Or(first, err)
-		for i := 0; i < len(names) && ctx.Err() == nil; i++ {
-			first = cmp.Or(first, s.openIfNotable(ctx, names[i]))
+		found, err := s.tablesLike(ctx, format)
+		s.idle.failure = cmp.Or(s.idle.failure, err)
+		for _, name := range found {
+			names[name] = true
 		}
 	}
-	return first
+	for _, from := range s.topics {
+		for _, r := range from.routes {
+			if r.isNamed() && s.mayHaveFed(r.name) { // a listing lacks it if it was dropped
+				names[r.name] = true
+			}
+		}
+	}
+	for name := range names {
+		s.noteName(name)
+	}
+	if s.idle.failure != nil { // they may be in a listing that has failed
+		clear(s.nameless)
+	}
+	for _, name := range s.searchNameless(ctx) {
+		names[name] = true
+	}
+	for name := range names {
+		if ctx.Err() == nil {
+			s.lookAt(ctx, name)
+		}
+	}
+}
+
+// watchIdle looks at one idle table, if that is due. It visits each at most once in lookAgainTime.
+func (s *sink) watchIdle(ctx context.Context) {
+	w, began := &s.idle, s.task.Now()
+	if len(w.queue) == 0 || began.Before(w.due) {
+		return
+	}
+	name, pause := w.queue[0], lookAgainTime/time.Duration(len(w.queue))
+	w.queue = w.queue[1:]
+	s.lookAt(ctx, name)
+	w.due = began.Add(max(pause, searchShare*s.task.Now().Sub(began)))
+}
+
+// lookAt gives a table another turn if it stays closed, and the sink has fed it or could not tell.
+func (s *sink) lookAt(ctx context.Context, name iceberg.Name) {
+	delete(s.idle.failures, name)
+	err := s.openIfNotable(ctx, name)
+	if err != nil {
+		s.idle.failures[name] = err
+	}
+	if s.targets[name] == nil && (err != nil || s.mayHaveFed(name)) {
+		s.idle.add(name)
+	}
 }
 
 // tablesLike returns the tables whose names fit one with placeholders.
@@ -49,6 +113,9 @@ func (s *sink) tablesLike(ctx context.Context, format iceberg.Name) (all []icebe
 			if tables, err = s.env.Catalog.Tables(ctx, namespace); err != nil {
 				return all, err
 			}
+		}
+		for _, name := range tables { // also one that former settings have named is not missing
+			s.noteName(iceberg.Name{Namespace: namespace, Table: name})
 		}
 		for _, name := range matching(tables, format.Table) {
 			all = append(all, iceberg.Name{Namespace: namespace, Table: name})
@@ -89,21 +156,25 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
 	if s.targets[name] != nil {
 		return nil
 	}
-	ledger, err := table.OwnLedger(ctx, &s.env, name)
-	if err == nil {
-		s.addToRosters(name, ledger)
+	loading, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	ledger, err := table.OwnLedger(loading, &s.env, name)
+	_, isUnusable := errors.AsType[*table.Unusable](err)
+	isAbsent := errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign)
+	if err != nil && !isUnusable && !isAbsent {
+		return fmt.Errorf("table %q: %w", name, err)
 	}
+	s.addToRosters(name, ledger)
+	wasDropped := len(ledger.Offsets) == 0 && s.mayHaveFed(name)
 	// A table that is certainly left has a warning of its own, and cannot be built again.
 	isLeft := s.reach.whyLeft(name, topicsOf(ledger), "") != ""
 	mayWarn := func() bool {
-		return s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger) || s.hasGoneBack(name, ledger)
+		return isUnusable || s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger) || s.hasGoneBack(name, ledger)
 	}
-	if err == nil && !isLeft && mayWarn() {
-		_, err = s.target(ctx, name)
-	}
-	if errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign) {
+	if !wasDropped && (isLeft || !mayWarn()) {
 		return nil
 	}
+	_, err = s.target(ctx, name)
 	return err
 }
 
@@ -141,10 +212,13 @@ func topicsOf(ledger table.Ledger) (topics []string) {
 	return topics
 }
 
-// idleWarnings says that openIdle or searchLeft has failed.
+// idleWarnings says that openIdle, watchIdle or searchLeft has failed.
 func (s *sink) idleWarnings() []string {
 	id, isShown := s.warningID(searchSubject)
-	failure := cmp.Or(s.idleFailure, s.left.failure())
+	failure := cmp.Or(s.idle.failure, s.left.failure())
+	if failure == nil && len(s.idle.failures) > 0 {
+		failure = s.idle.failures[slices.MinFunc(slices.Collect(maps.Keys(s.idle.failures)), compareNames)]
+	}
 	if failure == nil || !isShown {
 		return nil
 	}
@@ -152,3 +226,5 @@ func (s *sink) idleWarnings() []string {
 		"from a former topic, or that a table is no longer written: %v. To look again, run `millstream connect stop %s` and "+
 		"`millstream connect resume %[2]s`; to accept this, add %s to %s", failure, s.task.Connector, id, keyDismissed)}
 }
+
+func compareNames(a, b iceberg.Name) int { return strings.Compare(a.String(), b.String()) }

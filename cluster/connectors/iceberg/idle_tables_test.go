@@ -27,6 +27,9 @@ func TestIdleRoutedTable(t *testing.T) {
 	a = a.restart(append(settings, keyTables, "${topic}_2")...)
 	a.expectWarning("is no longer written")
 	w.cluster = "two"
+	a = a.restart(settings...)
+	a.expectWarning("another cluster has written it")
+	clear(w.receipts)
 	a.restart(settings...).expectWarning("")
 }
 

@@ -77,7 +77,7 @@ func (t *target) planRebuild() rebuild {
 		b.topics = slices.DeleteFunc(slices.Clone(t.topics), func(name string) bool { return s.topics[name] == nil })
 	}
 	slices.Sort(b.topics)
-	slices.SortFunc(b.tables[1:], func(a, b iceberg.Name) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortFunc(b.tables[1:], compareNames)
 	if len(b.tables) > maxAdvisedTables {
 		b.tables, b.isPartial = b.tables[:maxAdvisedTables], true
 	}
@@ -85,10 +85,7 @@ func (t *target) planRebuild() rebuild {
 }
 
 func (t *target) rebuildAdvice() string {
-	b, reset, own := t.planRebuild(), "", "drop the table in its catalog"
-	for _, topic := range b.topics {
-		reset += " --topic " + topic
-	}
+	b, own := t.planRebuild(), "drop the table in its catalog"
 	if t.sink.router.builtIn {
 		own = t.sink.removalOf(b.tables[:1])
 	}
@@ -98,11 +95,22 @@ func (t *target) rebuildAdvice() string {
 			", as far as they exist"
 	}
 	if b.isPartial {
-		remove += "; remove any further table that these topics feed (`millstream iceberg ls` lists those of the built-in catalog), or it " +
-			"gets its records twice, and reset its other topics too"
+		remove += "; " + removeFurther
+	}
+	return t.sink.rebuildSteps(remove, b.topics)
+}
+
+const removeFurther = "remove any further table that these topics feed (`millstream iceberg ls` lists those of the built-in catalog), " +
+	"or it gets its records twice, and reset its other topics too"
+
+// rebuildSteps takes the words for the removal of the tables.
+func (s *sink) rebuildSteps(remove string, topics []string) string {
+	reset := ""
+	for _, topic := range topics {
+		reset += " --topic " + topic
 	}
 	return fmt.Sprintf("To build it again from what its topics have, run `millstream connect stop %s`; %s; then run "+
-		"`millstream connect offsets %[1]s --reset%[3]s --yes` and `millstream connect resume %[1]s`", t.sink.task.Connector, remove, reset)
+		"`millstream connect offsets %[1]s --reset%[3]s --yes` and `millstream connect resume %[1]s`", s.task.Connector, remove, reset)
 }
 
 func (s *sink) removalOf(names []iceberg.Name) string {

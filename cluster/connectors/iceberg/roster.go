@@ -1,7 +1,7 @@
 package iceberg
 
 // Records may name far more tables than a partition has receipts for. So its text ends with a roster: a hash of the name of each table
-// that has got its rows. A table that is in a roster and has no rows was dropped, and warns when a record creates it again.
+// that has got its rows. A table that is in a roster and has no rows was dropped; see dropped_tables.go.
 //
 // A roster that outgrows its room drops the last bit of each hash. It may then mistake a new table for an earlier one, but misses none.
 
@@ -122,6 +122,16 @@ func (s *sink) hasFed(from *topic, name iceberg.Name) (mayHave, isCertain bool) 
 		}
 	}
 	return mayHave, isCertain
+}
+
+// mayHaveFed is hasFed for any topic.
+func (s *sink) mayHaveFed(name iceberg.Name) bool {
+	for _, from := range s.topics {
+		if mayHave, _ := s.hasFed(from, name); mayHave {
+			return true
+		}
+	}
+	return false
 }
 
 // warnIfDropped is for a table that gets its first rows.

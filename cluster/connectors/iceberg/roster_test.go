@@ -16,7 +16,7 @@ func TestDroppedTableWithoutReceipt(t *testing.T) {
 	delete(w.tables, tableNamed("t0"))
 	a = a.restart(router...)
 	a.deliver(w.routedRow(0, 30, "fresh"))
-	a.expectWarning("")
+	a.expectWarning("cannot find 1 of the tables")
 	a.deliver(w.routedRow(1, 31, "t0"))
 	a = a.restart(router...)
 	a.followAdvice(a.expectOf("t0", "was dropped and has been created again"))
@@ -80,7 +80,7 @@ func TestRosterOutlastsSettingOfOffsets(t *testing.T) {
 		a.deliver(w.routedRow(0, 30, "fresh"))
 		delete(w.tables, tableNamed("t0"))
 		a = a.restart(settings...)
-		a.expectWarning("")
+		a.expectWarning("cannot find 1 of the tables")
 		a.deliver(w.routedRow(0, 31, "t0"))
 		a.expectOf("t0", "was dropped")
 	}

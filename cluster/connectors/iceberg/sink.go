@@ -44,8 +44,9 @@ type sink struct {
 	arrived time.Time // not before any record of the present Write was first seen
 	seen    map[connect.Partition]*arrival
 
-	idleFailure error // of openIdle
-	left        leftSearch
+	idle     idleWatch
+	nameless map[shortHash][]string // the topics that have fed each table of which only a hash is left
+	left     leftSearch
 
 	keyReading string
 
@@ -152,7 +153,7 @@ func (s *sink) openKnown(ctx context.Context) error {
 			}
 		}
 	}
-	s.idleFailure = s.openIdle(ctx)
+	s.openIdle(ctx)
 	return ctx.Err()
 }
 
@@ -192,7 +193,12 @@ func (s *sink) forgetTables(ctx context.Context, names []iceberg.Name) error {
 	}
 	err := s.commitAll(ctx)
 	if err == nil {
-		maps.DeleteFunc(s.targets, func(_ iceberg.Name, t *target) bool { return len(t.warnings())+len(t.sharedGaps()) == 0 })
+		for name, t := range s.targets {
+			if len(t.warnings())+len(t.sharedGaps()) == 0 {
+				delete(s.targets, name)
+				s.idle.add(name)
+			}
+		}
 		clear(s.routes)
 	}
 	return err
@@ -334,13 +340,14 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 		}
 	}
 	s.notePassed(held)
+	s.watchIdle(ctx)
 	s.searchLeft(ctx)
 	return held, nil
 }
 
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string {
-	all := slices.Concat(s.idleWarnings(), s.leftWarnings(), s.sharedGapWarnings(), s.uncheckedWarnings())
+	all := slices.Concat(s.idleWarnings(), s.leftWarnings(), s.sharedGapWarnings(), s.uncheckedWarnings(), s.namelessWarnings())
 	for _, t := range s.targets {
 		all = append(all, t.warnings()...)
 	}

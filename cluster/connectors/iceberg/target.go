@@ -29,6 +29,7 @@ type target struct {
 	newestMs int64
 
 	hasGoneBack bool // its receipts must stay until a commit has stored that warning
+	wasDropped  bool // a roster has it, and it had no rows when it was opened
 
 	decided   bool // the Ledger has its mode
 	sawFields bool // until then: a value had fields
@@ -76,6 +77,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	if t.lost == nil {
 		t.lost = t.checkHistory()
 	}
+	s.noteName(name)
 	if s.targets[name] = t; t.lost != nil {
 		return t, nil
 	}
@@ -84,6 +86,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 		t.topics, t.decided, t.footprint = m.Topics(), t.Ledger.Version > 0, t.Footprint()
 		t.newestMs, _ = strconv.ParseInt(m.Properties[iceberg.PropertyNewest], 10, 64)
 	}
+	t.wasDropped = t.isUnwritten() && s.mayHaveFed(name)
 	t.resume()
 	t.checkRoutes()
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
@@ -119,6 +122,9 @@ func (t *target) checkHistory() *table.Unusable {
 	}
 	return nil
 }
+
+// isUnwritten reports whether the sink has yet to commit a row to a table.
+func (t *target) isUnwritten() bool { return t.Ledger.Snapshot == 0 || len(t.topics) == 0 }
 
 func modeName(upsert bool) string {
 	if upsert {
@@ -164,7 +170,7 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		if t.checkRoute(at.topic); t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
 			t.warnOfLateStart(at.topic)
 		}
-		if isFirstRow := t.Ledger.Snapshot == 0 || len(t.topics) == 0; isFirstRow && !t.hasLateWarning(at.topic) {
+		if t.wasDropped = false; t.isUnwritten() && !t.hasLateWarning(at.topic) {
 			t.warnIfDropped()
 		}
 		t.hold(at, r.Place.Offset)
@@ -300,11 +306,16 @@ func (s *sink) warningID(subject string) (id string, isShown bool) {
 
 func (t *target) warnings() (all []string) {
 	if t.lost != nil {
-		if id, isShown := t.sink.warningID(t.Name.String() + t.lost.Why); isShown {
+		id, isShown := t.sink.warningID(t.Name.String() + t.lost.Why)
+		if t.lost == errDropped || t.lost == table.ErrDropped {
+			id, isShown = t.sink.droppedID(hashOfName(t.Name))
+		}
+		if isShown {
 			all = append(all, fmt.Sprintf("%v. If no record will need it, add %s to %s", t.failure(t.lost), id, keyDismissed))
 		}
 		return all
 	}
+	all = t.droppedWarnings()
 	end := "built again"
 	if t.Ledger.Upsert {
 		end = "truncated or built again"

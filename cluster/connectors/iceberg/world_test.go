@@ -106,7 +106,16 @@ func (w *world) Tables(ctx context.Context, namespace string) (names []string, _
 	return names, w.listFailure
 }
 
-func (w *world) Namespaces(context.Context, string) ([]string, error) { return []string{"test"}, nil }
+func (w *world) Namespaces(_ context.Context, parent string) ([]string, error) {
+	if parent != "" {
+		return nil, nil
+	}
+	all := map[string]bool{"test": true}
+	for name := range w.tables {
+		all[name.Namespace] = true
+	}
+	return slices.Sorted(maps.Keys(all)), nil
+}
 
 func (w *world) Create(_ context.Context, name iceberg.Name, d iceberg.Draft) (*iceberg.Table, error) {
 	if w.tables[name] != nil {

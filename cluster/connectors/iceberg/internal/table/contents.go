@@ -108,7 +108,7 @@ func (t *Table) load(ctx context.Context, base *iceberg.Table) (err error) {
 		}
 	}(t.contents)
 	if stored, _ := ledgerOf(base.Metadata); isRolledBack(base.Metadata, stored) {
-		return &Unusable{"it was rolled back to an earlier snapshot, so it lacks records that the sink has passed"}
+		return errRolledBack
 	}
 	t.contents, t.indexed = contents{files: map[fileID]*file{}}, false
 	snapshot, exists := base.Snapshot(base.CurrentSnapshotID)

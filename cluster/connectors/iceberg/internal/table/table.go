@@ -53,6 +53,11 @@ type Table struct {
 // ErrReplaced means that another task attempt or program has changed the table, so that the buffered rows have to be read again.
 var ErrReplaced = errors.New("another task has committed to it, or another program has changed its columns")
 
+// ErrDropped means that a table has left its catalog while it was open.
+var ErrDropped = &Unusable{"it was dropped"}
+
+var errRolledBack = &Unusable{"it was rolled back to an earlier snapshot, so it lacks records that the sink has passed"}
+
 // Open reads a table's metadata and manifests. Error: *Unusable.
 func Open(ctx context.Context, env *Env, name iceberg.Name) (*Table, error) {
 	t := &Table{Name: name, env: env, Properties: map[string]string{}}
@@ -67,6 +72,7 @@ func Open(ctx context.Context, env *Env, name iceberg.Name) (*Table, error) {
 }
 
 // OwnLedger reads only a table's metadata. It returns an empty Ledger unless this connector of this cluster has written the table.
+// With an *Unusable, it returns the Ledger too.
 func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error) {
 	base, err := env.Catalog.Load(ctx, name)
 	if err != nil {
@@ -75,6 +81,9 @@ func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error)
 	l, err := ledgerOf(base.Metadata)
 	if l.Cluster != env.Cluster || l.Connector != env.Connector {
 		return Ledger{}, nil
+	}
+	if err == nil && isRolledBack(base.Metadata, l) {
+		err = errRolledBack
 	}
 	return l, err
 }
@@ -173,7 +182,7 @@ func (t *Table) Refresh(ctx context.Context) error {
 // follow continues on the result of a Load. What is buffered stays valid, or there is an error.
 func (t *Table) follow(ctx context.Context, now *iceberg.Table, err error) error {
 	if errors.Is(err, iceberg.ErrNoTable) || err == nil && now.UUID != t.base.UUID {
-		return &Unusable{"it was dropped"}
+		return ErrDropped
 	} else if err != nil {
 		return err
 	}

@@ -1,0 +1,167 @@
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+)
+
+var idsToAccept = regexp.MustCompile(`add ([0-9a-f,]+) to warnings.dismissed(?:, or (\w+))?`)
+
+// accepting adds the IDs of the only warning to some settings, or with isForAll its ID for every dropped table.
+func (a *attempt) accepting(settings []string, isForAll bool) []string {
+	a.w.t.Helper()
+	all := a.Warnings()
+	if len(all) != 1 {
+		a.w.t.Fatalf("warnings: %q", all)
+	}
+	ids := idsToAccept.FindStringSubmatch(all[0])
+	if isForAll {
+		return slices.Concat(settings, []string{keyDismissed, ids[2]})
+	}
+	return slices.Concat(settings, []string{keyDismissed, ids[1]})
+}
+
+// wait lets so many minutes pass.
+func (a *attempt) wait(minutes int) {
+	for range minutes {
+		must(a.w.t, a.commit())
+	}
+}
+
+// Goal: the warning about a dropped table outlasts its receipt, and so does its acceptance, which does not cover another table.
+func TestDroppedTableOutlastsItsReceipt(t *testing.T) {
+	for _, router := range [][]string{exprRouter("value.to"), {keyDynamic, "true", keyRouteField, "to"}} {
+		w := newWorld(t)
+		a := w.start(router...)
+		a.deliver(w.routedRow(0, 0, "old"))
+		delete(w.tables, tableNamed("old"))
+		a.wait(1)
+		a.expectOf("old", "was dropped")
+		accepted := a.accepting(router, false)
+		a = a.restart(accepted...)
+		a.expectWarning("")
+		a.feed(15, 1)
+		a = a.restart(router...)
+		a.expectWarning("cannot find 1 of the tables that it has written from orders")
+		a = a.restart(accepted...)
+		a.expectWarning("")
+
+		delete(w.tables, tableNamed("t0"))
+		a = a.restart(accepted...)
+		a.expectWarning("cannot find 1 of the tables")
+		accepted = a.accepting(router, true)
+		delete(w.tables, tableNamed("t1"))
+		delete(w.tables, tableNamed("t14"))
+		a = a.restart(accepted...)
+		a.expectWarning("")
+	}
+}
+
+// Goal: the IDs of nameless tables accept them, also if the roster has shortened its hashes, and the advice ends the warning too.
+func TestNamelessTablesAreAcceptedOrBuiltAgain(t *testing.T) {
+	w, router := newWorld(t), exprRouter("value.to")
+	a := w.start(router...)
+	a.feed(15, 0)
+	for p, text := range w.receipts {
+		if head, encoded := cutRoster(text); encoded != "" {
+			r := parseRoster(encoded)
+			for i := range r.hashes {
+				r.hashes[i] >>= 5
+			}
+			r.shift = 5
+			w.receipts[p] = joinRoster(head, r.String())
+		}
+	}
+	a = a.restart(router...)
+	a.expectWarning("")
+	delete(w.tables, tableNamed("t0"))
+	delete(w.tables, tableNamed("t1"))
+	a = a.restart(router...)
+	a.expectWarning("cannot find 2 of the tables")
+	a = a.restart(a.accepting(router, false)...)
+	a.expectWarning("")
+	clear(w.tables)
+	a.followAdvice("")
+	a = a.restart(router...)
+	a.feed(15, 0)
+	a.restart(router...).expectWarning("")
+}
+
+// Goal: an idle table without a receipt warns of what another program has done to it, whether the task runs or starts.
+func TestIdleTableIsWatched(t *testing.T) {
+	name := tableNamed("t0")
+	for why, event := range map[string]func(w *world, first *iceberg.Table){
+		"was dropped": func(w *world, _ *iceberg.Table) {
+			m := iceberg.NewMetadata(iceberg.Draft{Fields: w.tables[name].Schema().Fields}, "another", root+"another", w.now.UnixMilli())
+			w.keep(name, m)
+		},
+		"rolled back": func(w *world, first *iceberg.Table) {
+			m := *w.tables[name].Metadata
+			m.CurrentSnapshotID = first.CurrentSnapshotID
+			w.keep(name, &m)
+		},
+		"has gone back": func(w *world, first *iceberg.Table) { w.tables[name] = first },
+	} {
+		t.Run(why, func(t *testing.T) {
+			w, router := newWorld(t), exprRouter("value.to")
+			a := w.start(router...)
+			a.feed(1, 0)
+			first := w.tables[name]
+			a.feed(15, 1)
+			a = a.restart(router...)
+			a.wait(15)
+			if a.expectWarning(""); a.targets[name] != nil {
+				t.Fatal("the table is open")
+			}
+			event(w, first)
+			a.wait(15)
+			a.expectOf("t0", why)
+			a.restart(router...).expectOf("t0", why)
+		})
+	}
+}
+
+// Goal: a failed look at an idle table is a warning until its next turn, and one that is dropped while the task runs warns by its name.
+func TestWatchOfIdleTableFails(t *testing.T) {
+	w, router := newWorld(t), exprRouter("value.to")
+	a := w.start(router...)
+	a.feed(15, 0)
+	a = a.restart(router...)
+	w.onRead = func(_ context.Context, name iceberg.Name) error {
+		if name == tableNamed("t0") {
+			return errors.New("no response")
+		}
+		return nil
+	}
+	a.wait(15)
+	a.expectWarning(`table "test.t0": no response`)
+	w.onRead = nil
+	a.wait(15)
+	a.expectWarning("")
+	delete(w.tables, tableNamed("t0"))
+	a.wait(15)
+	a.expectWarning(`table "test.t0" was dropped or not restored`)
+}
+
+// Goal: tables that a field has named in many namespaces are found again, and only a dropped one is counted.
+func TestNamelessTablesInOtherNamespaces(t *testing.T) {
+	w, router := newWorld(t), []string{keyDynamic, "true", keyRouteField, "to"}
+	a := w.start(router...)
+	a.env.External, a.router.builtIn = true, false
+	for i := range 15 {
+		a.deliver(w.routedRow(0, i, fmt.Sprintf("n%d.t", i)))
+	}
+	for _, want := range []int{0, 1} {
+		clear(a.targets)
+		if a.openIdle(t.Context()); len(a.nameless) != want || len(a.idle.queue) == 0 {
+			t.Errorf("%d tables are nameless, want %d; %d are watched", len(a.nameless), want, len(a.idle.queue))
+		}
+		delete(w.tables, iceberg.Name{Namespace: "n0", Table: "t"})
+	}
+}
