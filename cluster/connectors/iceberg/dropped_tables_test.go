@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -149,19 +151,64 @@ func TestWatchOfIdleTableFails(t *testing.T) {
 	a.expectWarning(`table "test.t0" was dropped or not restored`)
 }
 
-// Goal: tables that a field has named in many namespaces are found again, and only a dropped one is counted.
-func TestNamelessTablesInOtherNamespaces(t *testing.T) {
-	w, router := newWorld(t), []string{keyDynamic, "true", keyRouteField, "to"}
+// Goal: an accepted drop does not cover the next one of the same table.
+func TestTableIsDroppedTwice(t *testing.T) {
+	w, router := newWorld(t), exprRouter("value.to")
 	a := w.start(router...)
-	a.env.External, a.router.builtIn = true, false
-	for i := range 15 {
-		a.deliver(w.routedRow(0, i, fmt.Sprintf("n%d.t", i)))
+	a.feed(15, 0)
+	delete(w.tables, tableNamed("t0"))
+	a = a.restart(router...)
+	accepted := a.accepting(router, false)
+	a = a.restart(accepted...)
+	a.feed(15, 1)
+	delete(w.tables, tableNamed("t0"))
+	a.wait(1)
+	a.expectOf("t0", "was dropped")
+	a.restart(accepted...).expectWarning("cannot find 1 of the tables")
+}
+
+// Goal: a full roster takes no other program's table for a dropped one. Method: hashes that have lost all their bits fit any name.
+func TestOtherTablesAreNotTakenForDroppedOnes(t *testing.T) {
+	w, router := newWorld(t), exprRouter("value.to")
+	a := w.start(router...)
+	a.feed(15, 0)
+	for p, text := range w.receipts {
+		head, _ := cutRoster(text)
+		w.receipts[p] = joinRoster(head, roster{shift: hashBits, hashes: []uint32{0}}.String())
 	}
-	for _, want := range []int{0, 1} {
-		clear(a.targets)
-		if a.openIdle(t.Context()); len(a.nameless) != want || len(a.idle.queue) == 0 {
-			t.Errorf("%d tables are nameless, want %d; %d are watched", len(a.nameless), want, len(a.idle.queue))
+	_, err := w.Create(t.Context(), tableNamed("other"), iceberg.Draft{Fields: w.tables[tableNamed("t0")].Schema().Fields})
+	must(t, err)
+	a = a.restart(router...)
+	a.expectWarning("")
+	delete(w.tables, tableNamed("t0"))
+	a.wait(15)
+	a.expectWarning(`table "test.t0" was dropped`)
+}
+
+// Goal: tables that a field has named in many namespaces are found again and watched, also in a slow catalog, which does not hold up the
+// start, and also if every dropped table is accepted.
+func TestNamelessTablesInOtherNamespaces(t *testing.T) {
+	for _, dismissed := range []string{"none", iceberg.WarningID(anyDroppedSubject)} {
+		w, rolledBack := newWorld(t), iceberg.Name{Namespace: "n1", Table: "t"}
+		a := w.start(keyDynamic, "true", keyRouteField, "to", keyDismissed, dismissed)
+		a.env.External, a.router.builtIn = true, false
+		for i := range 20 {
+			a.deliver(w.routedRow(0, i, fmt.Sprintf("n%d.t", i)))
 		}
 		delete(w.tables, iceberg.Name{Namespace: "n0", Table: "t"})
+		m := *w.tables[rolledBack].Metadata
+		m.CurrentSnapshotID = 0
+		w.keep(rolledBack, &m)
+		w.onRead = func(context.Context, iceberg.Name) error { w.now = w.now.Add(time.Second); return nil }
+		clear(a.targets)
+		began := w.now
+		if a.openIdle(t.Context()); w.now.Sub(began) > 2*searchTimeout {
+			t.Errorf("the start takes %v", w.now.Sub(began))
+		}
+		a.wait(30)
+		all := strings.Join(a.Warnings(), "\n")
+		if !strings.Contains(all, "rolled back") || strings.Contains(all, "cannot find 1 of") != (dismissed == "none") {
+			t.Errorf("with %s accepted, the warnings are %q", dismissed, all)
+		}
 	}
 }

@@ -21,21 +21,31 @@ import (
 
 // idleWatch has the sink's tables that are not open. Like the open ones, they are looked at again and again.
 type idleWatch struct {
-	queue    []iceberg.Name // the next is first
+	queue    []iceberg.Name        // the next is first
+	isQueued map[iceberg.Name]bool // those, and the one whose turn it is
 	due      time.Time
-	failure  error                  // of a listing
-	failures map[iceberg.Name]error // until the table's next turn
+
+	listingFailure error
+	failures       map[iceberg.Name]error // until the table's next turn, if it gets one
 }
 
 func (w *idleWatch) add(name iceberg.Name) {
-	if len(w.queue) < maxOpenTables {
-		w.queue = append(w.queue, name)
+	if !w.isQueued[name] && len(w.queue) < maxOpenTables {
+		w.queue, w.isQueued[name] = append(w.queue, name), true
 	}
+}
+
+// failure returns one reason why warnings may be missing, or nil.
+func (w *idleWatch) failure() error {
+	if w.listingFailure != nil || len(w.failures) == 0 {
+		return w.listingFailure
+	}
+	return w.failures[slices.MinFunc(slices.Collect(maps.Keys(w.failures)), compareNames)]
 }
 
 // openIdle opens the tables that may have to warn. It continues after an error, since no record may ever need that table.
 func (s *sink) openIdle(ctx context.Context) {
-	s.idle = idleWatch{due: s.task.Now().Add(lookAgainTime), failures: map[iceberg.Name]error{}}
+	s.idle = idleWatch{due: s.task.Now().Add(lookAgainTime), isQueued: map[iceberg.Name]bool{}, failures: map[iceberg.Name]error{}}
 	s.beginNameless()
 	formats := map[iceberg.Name]bool{}
 	for _, text := range s.router.tables {
@@ -49,55 +59,52 @@ func (s *sink) openIdle(ctx context.Context) {
 	names := map[iceberg.Name]bool{}
 	for format := range formats {
 		found, err := s.tablesLike(ctx, format)
-		s.idle.failure = cmp.Or(s.idle.failure, err)
+		s.idle.listingFailure = cmp.Or(s.idle.listingFailure, err)
 		for _, name := range found {
 			names[name] = true
 		}
 	}
 	for _, from := range s.topics {
 		for _, r := range from.routes {
-			if r.isNamed() && s.mayHaveFed(r.name) { // a listing lacks it if it was dropped
+			if r.isNamed() && s.hasSurelyFed(r.name) { // a listing lacks it if it was dropped
 				names[r.name] = true
 			}
 		}
 	}
 	for name := range names {
-		s.noteName(name)
-	}
-	if s.idle.failure != nil { // they may be in a listing that has failed
-		clear(s.nameless)
-	}
-	for _, name := range s.searchNameless(ctx) {
-		names[name] = true
-	}
-	for name := range names {
-		if ctx.Err() == nil {
+		if s.nameless.strikeOut(name); ctx.Err() == nil {
 			s.lookAt(ctx, name)
 		}
 	}
+	s.searchNameless(ctx, searchTimeout)
 }
 
-// watchIdle looks at one idle table, if that is due. It visits each at most once in lookAgainTime.
+// watchIdle takes one step, if that is due. It looks at each table at most once in lookAgainTime.
 func (s *sink) watchIdle(ctx context.Context) {
 	w, began := &s.idle, s.task.Now()
-	if len(w.queue) == 0 || began.Before(w.due) {
+	if began.Before(w.due) {
 		return
 	}
-	name, pause := w.queue[0], lookAgainTime/time.Duration(len(w.queue))
-	w.queue = w.queue[1:]
-	s.lookAt(ctx, name)
+	var pause time.Duration
+	if s.searchNameless(ctx, stepTime); len(w.queue) > 0 {
+		name := w.queue[0]
+		pause, w.queue = lookAgainTime/time.Duration(len(w.queue)), w.queue[1:]
+		s.lookAt(ctx, name)
+	}
 	w.due = began.Add(max(pause, searchShare*s.task.Now().Sub(began)))
 }
 
-// lookAt gives a table another turn if it stays closed, and the sink has fed it or could not tell.
+// lookAt is for a table that is not in the queue. It gives one that the sink has fed another turn, unless that is open now.
 func (s *sink) lookAt(ctx context.Context, name iceberg.Name) {
-	delete(s.idle.failures, name)
-	err := s.openIfNotable(ctx, name)
+	w := &s.idle
+	delete(w.failures, name)
+	isOwn, err := s.openIfNotable(ctx, name)
 	if err != nil {
-		s.idle.failures[name] = err
+		w.failures[name] = err
 	}
-	if s.targets[name] == nil && (err != nil || s.mayHaveFed(name)) {
-		s.idle.add(name)
+	isOwn = isOwn || s.hasSurelyFed(name)
+	if delete(w.isQueued, name); isOwn && s.targets[name] == nil {
+		w.add(name)
 	}
 }
 
@@ -115,7 +122,7 @@ func (s *sink) tablesLike(ctx context.Context, format iceberg.Name) (all []icebe
 			}
 		}
 		for _, name := range tables { // also one that former settings have named is not missing
-			s.noteName(iceberg.Name{Namespace: namespace, Table: name})
+			s.nameless.strikeOut(iceberg.Name{Namespace: namespace, Table: name})
 		}
 		for _, name := range matching(tables, format.Table) {
 			all = append(all, iceberg.Name{Namespace: namespace, Table: name})
@@ -151,31 +158,37 @@ func patternOf(format string) *regexp.Regexp {
 	return regexp.MustCompile("^" + text + "$") // the router has checked that it is short, and UTF-8
 }
 
-// openIfNotable reads only the metadata of most tables.
-func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) error {
+// openIfNotable reads only the metadata of most tables. isOwn means that the table has records of the task's topics.
+func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) (isOwn bool, _ error) {
 	if s.targets[name] != nil {
-		return nil
+		return false, nil
 	}
 	loading, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
 	ledger, err := table.OwnLedger(loading, &s.env, name)
 	_, isUnusable := errors.AsType[*table.Unusable](err)
-	isAbsent := errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign)
-	if err != nil && !isUnusable && !isAbsent {
-		return fmt.Errorf("table %q: %w", name, err)
+	switch isAbsent := errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign); {
+	case err == nil || isUnusable || isAbsent:
+	case loading.Err() != nil:
+		return false, fmt.Errorf("table %q: no response within %v", name, searchTimeout)
+	default:
+		return false, fmt.Errorf("table %q: %w", name, err)
 	}
 	s.addToRosters(name, ledger)
-	wasDropped := len(ledger.Offsets) == 0 && s.mayHaveFed(name)
+	topics := topicsOf(ledger)
+	isOwn = slices.ContainsFunc(topics, func(topic string) bool { return s.topics[topic] != nil })
+	wasDropped := topics == nil && s.hasSurelyFed(name)
 	// A table that is certainly left has a warning of its own, and cannot be built again.
-	isLeft := s.reach.whyLeft(name, topicsOf(ledger), "") != ""
+	isLeft := s.reach.whyLeft(name, topics, "") != ""
 	mayWarn := func() bool {
-		return isUnusable || s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger) || s.hasGoneBack(name, ledger)
+		return isUnusable && isOwn || s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger) ||
+			s.hasGoneBack(name, ledger)
 	}
 	if !wasDropped && (isLeft || !mayWarn()) {
-		return nil
+		return isOwn, nil
 	}
 	_, err = s.target(ctx, name)
-	return err
+	return isOwn, err
 }
 
 // isNotable reports whether a table has records of the task's topics, and either warnings, or keyed rows of another reading.
@@ -215,10 +228,7 @@ func topicsOf(ledger table.Ledger) (topics []string) {
 // idleWarnings says that openIdle, watchIdle or searchLeft has failed.
 func (s *sink) idleWarnings() []string {
 	id, isShown := s.warningID(searchSubject)
-	failure := cmp.Or(s.idle.failure, s.left.failure())
-	if failure == nil && len(s.idle.failures) > 0 {
-		failure = s.idle.failures[slices.MinFunc(slices.Collect(maps.Keys(s.idle.failures)), compareNames)]
-	}
+	failure := cmp.Or(s.idle.failure(), s.left.failure())
 	if failure == nil || !isShown {
 		return nil
 	}

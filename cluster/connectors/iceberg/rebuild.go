@@ -95,13 +95,13 @@ func (t *target) rebuildAdvice() string {
 			", as far as they exist"
 	}
 	if b.isPartial {
-		remove += "; " + removeFurther
+		remove += "; remove any further table " + fedByTopics
 	}
-	return t.sink.rebuildSteps(remove, b.topics)
+	return "To build it again " + t.sink.rebuildSteps(remove, b.topics)
 }
 
-const removeFurther = "remove any further table that these topics feed (`millstream iceberg ls` lists those of the built-in catalog), " +
-	"or it gets its records twice, and reset its other topics too"
+const fedByTopics = "that these topics feed (`millstream iceberg ls` lists those of the built-in catalog), or it gets its records " +
+	"twice, and reset its other topics too"
 
 // rebuildSteps takes the words for the removal of the tables.
 func (s *sink) rebuildSteps(remove string, topics []string) string {
@@ -109,7 +109,7 @@ func (s *sink) rebuildSteps(remove string, topics []string) string {
 	for _, topic := range topics {
 		reset += " --topic " + topic
 	}
-	return fmt.Sprintf("To build it again from what its topics have, run `millstream connect stop %s`; %s; then run "+
+	return fmt.Sprintf("from what the topics have, run `millstream connect stop %s`; %s; then run "+
 		"`millstream connect offsets %[1]s --reset%[3]s --yes` and `millstream connect resume %[1]s`", s.task.Connector, remove, reset)
 }
 

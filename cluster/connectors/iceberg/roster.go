@@ -124,11 +124,20 @@ func (s *sink) hasFed(from *topic, name iceberg.Name) (mayHave, isCertain bool) 
 	return mayHave, isCertain
 }
 
-// mayHaveFed is hasFed for any topic.
-func (s *sink) mayHaveFed(name iceberg.Name) bool {
+// hasSurelyFed is hasFed for any topic. It trusts no shortened hash, since it is asked about other programs' tables too.
+func (s *sink) hasSurelyFed(name iceberg.Name) bool {
 	for _, from := range s.topics {
-		if mayHave, _ := s.hasFed(from, name); mayHave {
+		if _, leads := from.routeTo(name); !leads {
+			continue
+		}
+		if s.idle.isQueued[name] {
 			return true
+		}
+		for _, p := range from.partitions {
+			_, encoded := cutRoster(s.receipts[p])
+			if r := parseRoster(encoded); r.has(name) && (r.shift == 0 || parseStamps(encoded).of(name) != 0) {
+				return true
+			}
 		}
 	}
 	return false

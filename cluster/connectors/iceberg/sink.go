@@ -45,7 +45,7 @@ type sink struct {
 	seen    map[connect.Partition]*arrival
 
 	idle     idleWatch
-	nameless map[shortHash][]string // the topics that have fed each table of which only a hash is left
+	nameless namelessTables
 	left     leftSearch
 
 	keyReading string
@@ -195,8 +195,9 @@ func (s *sink) forgetTables(ctx context.Context, names []iceberg.Name) error {
 	if err == nil {
 		for name, t := range s.targets {
 			if len(t.warnings())+len(t.sharedGaps()) == 0 {
-				delete(s.targets, name)
-				s.idle.add(name)
+				if delete(s.targets, name); !t.isUnwritten() {
+					s.idle.add(name)
+				}
 			}
 		}
 		clear(s.routes)

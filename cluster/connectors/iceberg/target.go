@@ -55,8 +55,9 @@ type progress struct {
 
 var (
 	// errWait is in the chain of an error that no record is at fault for, and that a user has to remove.
-	errWait    = errors.New("waits")
-	errDropped = &table.Unusable{Why: "it was dropped or not restored, and a new table would lack the records that the sink has passed"}
+	errWait = errors.New("waits")
+	// errMissing is for a table that has a receipt, and is gone when it is opened.
+	errMissing = &table.Unusable{Why: "it was dropped or not restored, and a new table would lack the records that the sink has passed"}
 )
 
 // rebuildWords in a stored warning add the commands for that.
@@ -77,7 +78,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	if t.lost == nil {
 		t.lost = t.checkHistory()
 	}
-	s.noteName(name)
+	s.nameless.strikeOut(name)
 	if s.targets[name] = t; t.lost != nil {
 		return t, nil
 	}
@@ -86,7 +87,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 		t.topics, t.decided, t.footprint = m.Topics(), t.Ledger.Version > 0, t.Footprint()
 		t.newestMs, _ = strconv.ParseInt(m.Properties[iceberg.PropertyNewest], 10, 64)
 	}
-	t.wasDropped = t.isUnwritten() && s.mayHaveFed(name)
+	t.wasDropped = t.isUnwritten() && s.hasSurelyFed(name)
 	t.resume()
 	t.checkRoutes()
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
@@ -106,7 +107,7 @@ func (t *target) checkHistory() *table.Unusable {
 			switch isDropped := m == nil || receiptOf(t.Name, m, r.Stamp).UUID != r.UUID; {
 			case isDropped && r.IsAccepted: // warnIfDropped follows its first row
 			case isDropped:
-				return errDropped
+				return errMissing
 			case t.Ledger.Stamp() < r.Stamp && r.IsAccepted:
 				t.warnOfGoingBack()
 			case t.Ledger.Stamp() < r.Stamp:
@@ -170,7 +171,8 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 		if t.checkRoute(at.topic); t.Ledger.Snapshot == 0 || !slices.Contains(t.topics, at.topic.name) {
 			t.warnOfLateStart(at.topic)
 		}
-		if t.wasDropped = false; t.isUnwritten() && !t.hasLateWarning(at.topic) {
+		t.wasDropped = false // a stored warning takes over
+		if t.isUnwritten() && !t.hasLateWarning(at.topic) {
 			t.warnIfDropped()
 		}
 		t.hold(at, r.Place.Offset)
@@ -307,8 +309,8 @@ func (s *sink) warningID(subject string) (id string, isShown bool) {
 func (t *target) warnings() (all []string) {
 	if t.lost != nil {
 		id, isShown := t.sink.warningID(t.Name.String() + t.lost.Why)
-		if t.lost == errDropped || t.lost == table.ErrDropped {
-			id, isShown = t.sink.droppedID(hashOfName(t.Name))
+		if t.lost == errMissing || t.lost == table.ErrDropped {
+			id, isShown = t.droppedID()
 		}
 		if isShown {
 			all = append(all, fmt.Sprintf("%v. If no record will need it, add %s to %s", t.failure(t.lost), id, keyDismissed))
