@@ -129,6 +129,38 @@ func TestDroppedTableAfterOffsetsAreSet(t *testing.T) {
 	}
 }
 
+// Goal: a dropped table is still missed after the offsets are set back, but not once they are at the start and it is built again.
+func TestDroppedTableAfterOffsetsAreMoved(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	f := w.feed("routed", nil)
+	w.putSink(settings{"topics": f.topic, "iceberg.tables.route-field": "to", "iceberg.tables.dynamic-enabled": "true"})
+	path := "/connectors/" + w.sink + "/offsets"
+	var offsets string
+	awaitEnd := func() {
+		w.await(func() error {
+			if offsets = string(w.mustCall("GET", path, nil)); strings.Count(offsets, `"kafka_offset":2}`) != 3 {
+				return fmt.Errorf("the offsets are %s", offsets)
+			}
+			return nil
+		})
+	}
+	moveTo := func(offset, dropped string) {
+		w.command("millstream connect stop " + w.sink)
+		w.command("millstream iceberg rm " + w.sink + "." + dropped + " --yes")
+		w.mustCall("PATCH", path, json.RawMessage(strings.ReplaceAll(offsets, `"kafka_offset":2}`, `"kafka_offset":`+offset+"}")))
+		w.command("millstream connect resume " + w.sink)
+	}
+	f.send(6, func(id int) ([]byte, row) { return fmt.Appendf(nil, `{"to":"t%d"}`, id/3%2), row{} })
+	awaitEnd()
+	moveTo("1", "t0")
+	w.awaitWarning("cannot find 1 of the tables")
+	awaitEnd()
+	moveTo("0", "t1")
+	awaitEnd()
+	w.awaitNoWarning()
+}
+
 // Goal: a column that changes between bytes and text that looks like base64 ends with PostgreSQL's values, and without a second column.
 // Method: the sink waits at the first text, and gets the remedies. The column then changes back, and the table is built again.
 func TestBytesAndText(t *testing.T) {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
 
@@ -108,7 +110,8 @@ func TestIdleTableIsWatched(t *testing.T) {
 			m.CurrentSnapshotID = first.CurrentSnapshotID
 			w.keep(name, &m)
 		},
-		"has gone back": func(w *world, first *iceberg.Table) { w.tables[name] = first },
+		"by another program": func(w *world, _ *iceberg.Table) { w.deleteRows(name) },
+		"has gone back":      func(w *world, first *iceberg.Table) { w.tables[name] = first },
 	} {
 		t.Run(why, func(t *testing.T) {
 			w, router := newWorld(t), exprRouter("value.to")
@@ -211,4 +214,66 @@ func TestNamelessTablesInOtherNamespaces(t *testing.T) {
 			t.Errorf("with %s accepted, the warnings are %q", dismissed, all)
 		}
 	}
+}
+
+// deleteRows adds another program's snapshot that says so. It has the same files.
+func (w *world) deleteRows(name iceberg.Name) {
+	t := w.tables[name]
+	s, _ := t.Snapshot(t.CurrentSnapshotID)
+	s.ID, s.ParentID, s.Sequence, s.Summary = s.ID+1, s.ID, s.Sequence+1, maps.Clone(s.Summary)
+	s.Summary["operation"] = "delete"
+	w.keep(name, t.Apply(iceberg.Change{Snapshot: &s}, w.now.UnixMilli()))
+}
+
+// Goal: rows that another program has deleted cause a warning that stays, also beneath a compaction, which alone causes none.
+func TestEditByAnotherProgram(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.routedRow(0, 1, "orders"))
+	w.otherCommit(7)
+	a.deliver(w.routedRow(0, 2, "orders"))
+	a.expectWarning("")
+	w.deleteRows(orders)
+	w.otherCommit(8)
+	a.deliver(w.routedRow(0, 3, "orders"))
+	a = a.restart()
+	a.expectOf("orders", "deleted by another program")
+	a.restart(a.accepting(nil, false)...).expectWarning("")
+}
+
+// Goal: an accepted rollback stays accepted, but does not cover one of the table that is built again.
+func TestTableIsRolledBackTwice(t *testing.T) {
+	w, settings := newWorld(t), exprRouter("value.to")
+	a := w.start(settings...)
+	for range 2 {
+		a.feed(1, 0)
+		m := *w.tables[tableNamed("t0")].Metadata
+		m.CurrentSnapshotID = 0
+		w.keep(tableNamed("t0"), &m)
+		a.wait(1)
+		warning := a.expectOf("t0", "rolled back")
+		settings = a.accepting(settings, false)
+		a = a.restart(settings...)
+		a.expectWarning("")
+		a.followAdvice(warning)
+		a = a.restart(settings...)
+	}
+}
+
+// Goal: a dropped table still warns after the offsets were moved, and when a record creates it again.
+func TestDroppedTableOutlastsMovingOfOffsets(t *testing.T) {
+	w, router := newWorld(t), exprRouter("value.to")
+	a := w.start(router...)
+	a.feed(15, 0)
+	delete(w.tables, tableNamed("t14"))
+	before := maps.Clone(w.receipts)
+	w.setOffsets(true)
+	for p, text := range before {
+		w.receipts[p] = history.Lasting(text)
+	}
+	a = a.restart(router...)
+	a = a.restart(append(router, keyDismissed, "none"+a.gapIDs())...)
+	a.expectWarning("cannot find 1 of the tables")
+	a.deliver(w.routedRow(0, 1, "t14"))
+	a.expectOf("t14", "build it again")
 }

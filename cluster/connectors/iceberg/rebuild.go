@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -84,12 +85,26 @@ func (t *target) planRebuild() rebuild {
 	return b
 }
 
+// otherRemedy returns a sentence with a way to go on that builds no table again, if there is one.
+func (t *target) otherRemedy(cause *table.Unusable) string {
+	switch cause {
+	case errMissing, errGoneBack, table.ErrDropped:
+		return "To go on without those rows, stop the connector, set its offsets unchanged, and resume it. "
+	case table.ErrRolledBack:
+		return "To undo that, make the sink's last snapshot the current one again, and restart the task. "
+	}
+	return ""
+}
+
 func (t *target) rebuildAdvice() string {
 	b, own := t.planRebuild(), "drop the table in its catalog"
 	if t.sink.router.builtIn {
 		own = t.sink.removalOf(b.tables[:1])
 	}
-	remove := "if the table exists, " + own + ", or keep it and set another name in " + keyTables
+	remove := "if the table exists, " + own
+	if !t.sink.task.Config.Bool(keyDynamic) {
+		remove += ", or keep it and set another name in " + keyTables
+	}
 	if others := b.tables[1:]; len(others) > 0 {
 		remove += "; since the same topics feed other tables, which would get their records twice, also " + t.sink.removalOf(others) +
 			", as far as they exist"

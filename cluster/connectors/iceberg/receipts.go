@@ -108,18 +108,18 @@ func (p passage) appendTo(dst []byte) []byte {
 	return binary.AppendVarint(dst, 2*int64(p.start.Offset))
 }
 
-// beginReceipts gives the text of a new reading its start, unless a user has set the offset unchanged.
+// beginReceipts gives the text of a new reading its start, unless a user has set the offset unchanged. The roster is history.Lasting.
 func (s *sink) beginReceipts() {
 	for p, text := range s.receipts {
-		if text, isAccepted := history.CutAccepted(text); isAccepted {
-			_, roster := cutRoster(text)
+		text, isAccepted := history.CutAccepted(text)
+		if head, roster := cutRoster(text); head == "" {
+			s.receipts[p] = joinRoster(receiptText(nil, passage{start: s.starts[p]}), roster)
+		} else if isAccepted {
 			all := parseReceipts(text)
 			for i := range all {
 				all[i].IsAccepted = true
 			}
 			s.receipts[p] = joinRoster(receiptText(all, parsePassage(text)), roster)
-		} else if text == "" {
-			s.receipts[p] = receiptText(nil, passage{start: s.starts[p]})
 		}
 	}
 }

@@ -80,6 +80,8 @@ func (w *world) otherCommit(id int64) {
 	if t := w.tables[orders]; t != nil && t.CurrentSnapshotID != 0 {
 		s, _ := t.Snapshot(t.CurrentSnapshotID)
 		s.ID, s.ParentID, s.Sequence, s.TimestampMs = id, s.ID, s.Sequence+1, w.now.UnixMilli()
+		s.Summary = maps.Clone(s.Summary)
+		s.Summary["operation"] = "replace"
 		w.keep(orders, t.Apply(iceberg.Change{Snapshot: &s}, s.TimestampMs))
 	}
 }

@@ -57,7 +57,8 @@ var (
 	// errWait is in the chain of an error that no record is at fault for, and that a user has to remove.
 	errWait = errors.New("waits")
 	// errMissing is for a table that has a receipt, and is gone when it is opened.
-	errMissing = &table.Unusable{Why: "it was dropped or not restored, and a new table would lack the records that the sink has passed"}
+	errMissing  = &table.Unusable{Why: "it was dropped or not restored, and a new table would lack the records that the sink has passed"}
+	errGoneBack = &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
 )
 
 // rebuildWords in a stored warning add the commands for that.
@@ -111,7 +112,7 @@ func (t *target) checkHistory() *table.Unusable {
 			case t.Ledger.Stamp() < r.Stamp && r.IsAccepted:
 				t.warnOfGoingBack()
 			case t.Ledger.Stamp() < r.Stamp:
-				return &table.Unusable{Why: "its catalog has gone back, so it lacks records that the sink has passed"}
+				return errGoneBack
 			}
 		}
 	}
@@ -287,8 +288,8 @@ func (t *target) failure(err error) error {
 	if err == nil {
 		return nil
 	}
-	if _, ok := errors.AsType[*table.Unusable](err); ok {
-		return connect.Fatal(fmt.Errorf("table %q cannot be continued: %w. %s", t.Name, err, t.rebuildAdvice()))
+	if cause, ok := errors.AsType[*table.Unusable](err); ok {
+		return connect.Fatal(fmt.Errorf("table %q cannot be continued: %w. %s%s", t.Name, err, t.otherRemedy(cause), t.rebuildAdvice()))
 	}
 	if errors.Is(err, errWait) {
 		return fmt.Errorf("table %q %w", t.Name, err)
@@ -308,7 +309,8 @@ func (s *sink) warningID(subject string) (id string, isShown bool) {
 
 func (t *target) warnings() (all []string) {
 	if t.lost != nil {
-		id, isShown := t.sink.warningID(t.Name.String() + t.lost.Why)
+		// With the stamps, a table that is built again and then lost in the same way has another ID.
+		id, isShown := t.sink.warningID(fmt.Sprint(t.Name, t.lost.Why, t.Ledger.Stamp(), t.sink.lastStamp(t.Name)))
 		if t.lost == errMissing || t.lost == table.ErrDropped {
 			id, isShown = t.droppedID()
 		}

@@ -355,12 +355,12 @@ func TestBoundAfterRetention(t *testing.T) {
 	}
 }
 
-// Goal: a receipt outlasts only a setting of the same offset.
+// Goal: a receipt outlasts only a setting of the same offset, and its lasting part any but that of the start.
 func TestAcceptedReceipt(t *testing.T) {
 	topic := &placement.Topic{Name: "t", ID: record.TopicID{1}}
 	n := (&part{topic: topic, lineage: lineage{leaderEpoch: 2, cluster: crc32.ChecksumIEEE([]byte("c"))}}).lineageNote()
 	n.receipt = history.Accepted("head.roster", 200)
-	for offset, want := range map[record.Offset]string{200: n.receipt, 20: ""} {
+	for offset, want := range map[record.Offset]string{200: n.receipt, 20: ".roster", 0: ""} {
 		p := part{topic: topic, stored: broker.CommitOffset{Offset: offset, Metadata: n.String()}}
 		if err := p.locate(logWithEpochs(0, 2, 0), "c", time.Now()); err != nil || p.receipt != want {
 			t.Errorf("at %d: %q, %v", offset, p.receipt, err)

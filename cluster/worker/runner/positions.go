@@ -132,6 +132,7 @@ func (k *sink) addLineages(ctx context.Context, set []broker.CommitOffset) error
 			err := k.resumePart(ctx, p)
 			if endIsDamaged := fault.CodeOf(err) == fault.PolicyViolation; !endIsDamaged { // see logOf
 				n := p.lineageNote()
+				n.receipt = history.Lasting(p.receipt)
 				if set[i].Offset == p.stored.Offset {
 					n.receipt = history.Accepted(p.receipt, p.stored.Offset)
 				}

@@ -79,7 +79,12 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		n, ours = note{lineage: lineage{drops: n.drops}}, false
 	}
 	if !ours {
-		if n.reading = rand.Uint64(); n.receipt != history.Accepted(n.receipt, p.stored.Offset) {
+		n.reading = rand.Uint64()
+		switch isUnchanged := n.receipt == history.Accepted(n.receipt, p.stored.Offset); {
+		case isUnchanged:
+		case p.next > l.Start && p.next <= l.End:
+			n.receipt = history.Lasting(n.receipt)
+		default: // the target gets every record again
 			n.receipt = ""
 		}
 	}

@@ -108,8 +108,9 @@ func (t *Table) load(ctx context.Context, base *iceberg.Table) (err error) {
 		}
 	}(t.contents)
 	if stored, _ := ledgerOf(base.Metadata); isRolledBack(base.Metadata, stored) {
-		return errRolledBack
+		return ErrRolledBack
 	}
+	t.Ledger.warnOfEdits(base.Metadata)
 	t.contents, t.indexed = contents{files: map[fileID]*file{}}, false
 	snapshot, exists := base.Snapshot(base.CurrentSnapshotID)
 	if !exists {

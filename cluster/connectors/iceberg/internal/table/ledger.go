@@ -139,3 +139,20 @@ func isRolledBack(m *iceberg.Metadata, l Ledger) bool {
 	}
 	return true
 }
+
+// warnOfEdits looks at the snapshots after the sink's last one, as far as they are kept. A compaction is a "replace", and changes no row.
+func (l *Ledger) warnOfEdits(m *iceberg.Metadata) {
+	last, id := StoredLedger(m).Snapshot, m.CurrentSnapshotID
+	for range len(m.Snapshots) { // the bound is for a cycle
+		s, kept := m.Snapshot(id)
+		if last == 0 || id == last || !kept {
+			return
+		}
+		if s.Summary["operation"] != "replace" {
+			l.Warn("edited", "has had rows added, changed or deleted by another program, so it may differ from its topics. Accepting that "+
+				"covers later edits too; if it was a mistake, build it again")
+			return
+		}
+		id = s.ParentID
+	}
+}

@@ -56,7 +56,8 @@ var ErrReplaced = errors.New("another task has committed to it, or another progr
 // ErrDropped means that a table has left its catalog while it was open.
 var ErrDropped = &Unusable{"it was dropped"}
 
-var errRolledBack = &Unusable{"it was rolled back to an earlier snapshot, so it lacks records that the sink has passed"}
+// ErrRolledBack means that the current snapshot does not descend from the sink's last one.
+var ErrRolledBack = &Unusable{"it was rolled back to an earlier snapshot, so it lacks records that the sink has passed"}
 
 // Open reads a table's metadata and manifests. Error: *Unusable.
 func Open(ctx context.Context, env *Env, name iceberg.Name) (*Table, error) {
@@ -83,7 +84,9 @@ func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error)
 		return Ledger{}, nil
 	}
 	if err == nil && isRolledBack(base.Metadata, l) {
-		err = errRolledBack
+		err = ErrRolledBack
+	} else if err == nil {
+		l.warnOfEdits(base.Metadata)
 	}
 	return l, err
 }
