@@ -35,9 +35,12 @@ const (
 // namelessTables has the tables of which only a hash is left, also accepted ones: the search may still find those.
 type namelessTables struct {
 	byHash     map[shortHash]namelessTable
-	namespaces []string // that searchNameless has met; "" is the catalog
-	listed     int      // so many of those
+	namespaces []string  // that searchNameless has met; "" is the catalog
+	listed     int       // so many of those
+	due        time.Time // of the search's next step
 }
+
+func (n *namelessTables) isSearching() bool { return n.listed < len(n.namespaces) && len(n.byHash) > 0 }
 
 // shortHash is a table's hash as a roster has it.
 type shortHash struct {
@@ -115,8 +118,11 @@ func (s *sink) beginNameless() {
 // searchNameless is for a field that may name any namespace. It goes on listing those of the catalog for about the given time, until no
 // table is nameless. A failed listing only leaves its tables nameless, which the status says.
 func (s *sink) searchNameless(ctx context.Context, budget time.Duration) {
-	n, end := &s.nameless, s.task.Now().Add(budget)
-	for ; n.listed < len(n.namespaces) && len(n.byHash) > 0 && s.task.Now().Before(end) && ctx.Err() == nil; n.listed++ {
+	n, began := &s.nameless, s.task.Now()
+	if !n.isSearching() || began.Before(n.due) {
+		return
+	}
+	for ; n.isSearching() && s.task.Now().Sub(began) < budget && ctx.Err() == nil; n.listed++ {
 		namespace := n.namespaces[n.listed]
 		tables, children := s.listNamespace(ctx, namespace)
 		for _, child := range children {
@@ -130,6 +136,7 @@ func (s *sink) searchNameless(ctx context.Context, budget time.Duration) {
 			}
 		}
 	}
+	n.due = began.Add(searchShare * s.task.Now().Sub(began))
 }
 
 // listNamespace returns what it gets within searchTimeout.
@@ -162,6 +169,9 @@ func (s *sink) namelessWarnings() []string {
 	}
 	if len(ids) == 0 {
 		return nil
+	} else if s.nameless.isSearching() {
+		return []string{fmt.Sprintf("the sink is still searching the catalog's namespaces for %d of the tables that it has written, so their "+
+			"warnings may be missing. This ends by itself", len(tables))}
 	}
 	from, shown, accepted := slices.Sorted(maps.Keys(topics)), slices.Sorted(maps.Keys(ids)), "this"
 	if len(shown) > maxShownIDs {

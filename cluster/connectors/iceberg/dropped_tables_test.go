@@ -208,7 +208,10 @@ func TestNamelessTablesInOtherNamespaces(t *testing.T) {
 		if a.openIdle(t.Context()); w.now.Sub(began) > 2*searchTimeout {
 			t.Errorf("the start takes %v", w.now.Sub(began))
 		}
-		a.wait(30)
+		if all := strings.Join(a.Warnings(), "\n"); strings.Contains(all, "still searching") != (dismissed == "none") {
+			t.Errorf("with %s accepted, the first warnings are %q", dismissed, all)
+		}
+		a.wait(40)
 		all := strings.Join(a.Warnings(), "\n")
 		if !strings.Contains(all, "rolled back") || strings.Contains(all, "cannot find 1 of") != (dismissed == "none") {
 			t.Errorf("with %s accepted, the warnings are %q", dismissed, all)
@@ -266,14 +269,54 @@ func TestDroppedTableOutlastsMovingOfOffsets(t *testing.T) {
 	a := w.start(router...)
 	a.feed(15, 0)
 	delete(w.tables, tableNamed("t14"))
-	before := maps.Clone(w.receipts)
-	w.setOffsets(true)
-	for p, text := range before {
-		w.receipts[p] = history.Lasting(text)
-	}
+	w.moveOffsets()
 	a = a.restart(router...)
 	a = a.restart(append(router, keyDismissed, "none"+a.gapIDs())...)
 	a.expectWarning("cannot find 1 of the tables")
 	a.deliver(w.routedRow(0, 1, "t14"))
 	a.expectOf("t14", "build it again")
+}
+
+// Goal: the failed load of a table that is not the sink's is retried.
+func TestFailedLookIsRepeated(t *testing.T) {
+	w, router := newWorld(t), exprRouter("value.to")
+	a := w.start(router...)
+	a.feed(1, 0)
+	_, err := w.Create(t.Context(), tableNamed("other"), iceberg.Draft{Fields: w.tables[tableNamed("t0")].Schema().Fields})
+	must(t, err)
+	w.onRead = func(_ context.Context, name iceberg.Name) error {
+		if name == tableNamed("other") {
+			return errors.New("no response")
+		}
+		return nil
+	}
+	a = a.restart(router...)
+	a.expectWarning("no response")
+	w.onRead = nil
+	a.wait(5)
+	a.expectWarning("")
+}
+
+// Goal: to set the offsets back to those of a table that has gone back repairs it.
+func TestGoingBackIsRepairedByOffsets(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.routedRow(0, 1, "orders"))
+	earlier := w.tables[orders]
+	a.deliver(w.routedRow(0, 2, "orders"))
+	w.tables[orders], w.offsets[0] = earlier, 1
+	w.moveOffsets()
+	a = a.restart()
+	a.deliver(w.routedRow(0, 2, "orders"))
+	a.expectWarning("")
+	w.expectNumbers("orders", "(1)(2)")
+}
+
+// moveOffsets is setOffsets as the runner does it for offsets after the start.
+func (w *world) moveOffsets() {
+	before := maps.Clone(w.receipts)
+	w.setOffsets(true)
+	for p, text := range before {
+		w.receipts[p] = history.Lasting(text)
+	}
 }

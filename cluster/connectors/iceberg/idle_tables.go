@@ -21,17 +21,19 @@ import (
 
 // idleWatch has the sink's tables that are not open. Like the open ones, they are looked at again and again.
 type idleWatch struct {
-	queue    []iceberg.Name        // the next is first
-	isQueued map[iceberg.Name]bool // those, and the one whose turn it is
-	due      time.Time
+	queue []iceberg.Name        // the next is first
+	isOwn map[iceberg.Name]bool // has those, and the one whose turn it is; false for one that has never loaded
+	due   time.Time
 
 	listingFailure error
 	failures       map[iceberg.Name]error // until the table's next turn, if it gets one
 }
 
-func (w *idleWatch) add(name iceberg.Name) {
-	if !w.isQueued[name] && len(w.queue) < maxOpenTables {
-		w.queue, w.isQueued[name] = append(w.queue, name), true
+func (w *idleWatch) add(name iceberg.Name, isOwn bool) {
+	if _, isQueued := w.isOwn[name]; isQueued {
+		w.isOwn[name] = isOwn
+	} else if len(w.queue) < maxOpenTables {
+		w.queue, w.isOwn[name] = append(w.queue, name), isOwn
 	}
 }
 
@@ -45,7 +47,7 @@ func (w *idleWatch) failure() error {
 
 // openIdle opens the tables that may have to warn. It continues after an error, since no record may ever need that table.
 func (s *sink) openIdle(ctx context.Context) {
-	s.idle = idleWatch{due: s.task.Now().Add(lookAgainTime), isQueued: map[iceberg.Name]bool{}, failures: map[iceberg.Name]error{}}
+	s.idle = idleWatch{due: s.task.Now().Add(lookAgainTime), isOwn: map[iceberg.Name]bool{}, failures: map[iceberg.Name]error{}}
 	s.beginNameless()
 	formats := map[iceberg.Name]bool{}
 	for _, text := range s.router.tables {
@@ -79,22 +81,19 @@ func (s *sink) openIdle(ctx context.Context) {
 	s.searchNameless(ctx, searchTimeout)
 }
 
-// watchIdle takes one step, if that is due. It looks at each table at most once in lookAgainTime.
+// watchIdle looks at one table, if that is due, and at each at most once in lookAgainTime.
 func (s *sink) watchIdle(ctx context.Context) {
 	w, began := &s.idle, s.task.Now()
-	if began.Before(w.due) {
+	if len(w.queue) == 0 || began.Before(w.due) {
 		return
 	}
-	var pause time.Duration
-	if s.searchNameless(ctx, stepTime); len(w.queue) > 0 {
-		name := w.queue[0]
-		pause, w.queue = lookAgainTime/time.Duration(len(w.queue)), w.queue[1:]
-		s.lookAt(ctx, name)
-	}
+	name, pause := w.queue[0], lookAgainTime/time.Duration(len(w.queue))
+	w.queue = w.queue[1:]
+	s.lookAt(ctx, name)
 	w.due = began.Add(max(pause, searchShare*s.task.Now().Sub(began)))
 }
 
-// lookAt is for a table that is not in the queue. It gives one that the sink has fed another turn, unless that is open now.
+// lookAt is for a table that is not in the queue. One that stays closed gets another turn if the sink has fed it, or warns of its failure.
 func (s *sink) lookAt(ctx context.Context, name iceberg.Name) {
 	w := &s.idle
 	delete(w.failures, name)
@@ -103,8 +102,9 @@ func (s *sink) lookAt(ctx context.Context, name iceberg.Name) {
 		w.failures[name] = err
 	}
 	isOwn = isOwn || s.hasSurelyFed(name)
-	if delete(w.isQueued, name); isOwn && s.targets[name] == nil {
-		w.add(name)
+	delete(w.isOwn, name)
+	if _, isShown := s.warningID(searchSubject); s.targets[name] == nil && (isOwn || err != nil && isShown) {
+		w.add(name, isOwn)
 	}
 }
 

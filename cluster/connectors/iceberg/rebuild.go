@@ -91,7 +91,7 @@ func (t *target) otherRemedy(cause *table.Unusable) string {
 	case errMissing, errGoneBack, table.ErrDropped:
 		return "To go on without those rows, stop the connector, set its offsets unchanged, and resume it. "
 	case table.ErrRolledBack:
-		return "To undo that, make the sink's last snapshot the current one again, and restart the task. "
+		return fmt.Sprintf("To undo that, make snapshot %d the current one again, and restart the task. ", t.Ledger.Snapshot)
 	}
 	return ""
 }

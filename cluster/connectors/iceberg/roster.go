@@ -130,7 +130,7 @@ func (s *sink) hasSurelyFed(name iceberg.Name) bool {
 		if _, leads := from.routeTo(name); !leads {
 			continue
 		}
-		if s.idle.isQueued[name] {
+		if s.idle.isOwn[name] {
 			return true
 		}
 		for _, p := range from.partitions {

@@ -196,7 +196,7 @@ func (s *sink) forgetTables(ctx context.Context, names []iceberg.Name) error {
 		for name, t := range s.targets {
 			if len(t.warnings())+len(t.sharedGaps()) == 0 {
 				if delete(s.targets, name); !t.isUnwritten() {
-					s.idle.add(name)
+					s.idle.add(name, true)
 				}
 			}
 		}
@@ -341,6 +341,7 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 		}
 	}
 	s.notePassed(held)
+	s.searchNameless(ctx, stepTime)
 	s.watchIdle(ctx)
 	s.searchLeft(ctx)
 	return held, nil

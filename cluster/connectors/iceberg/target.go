@@ -80,6 +80,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 		t.lost = t.checkHistory()
 	}
 	s.nameless.strikeOut(name)
+	delete(s.idle.failures, name)
 	if s.targets[name] = t; t.lost != nil {
 		return t, nil
 	}
@@ -307,14 +308,21 @@ func (s *sink) warningID(subject string) (id string, isShown bool) {
 	return id, !slices.Contains(s.task.Config.List(keyDismissed), id)
 }
 
+// lostID is like warningID. With the stamp, a table that is built again and then lost in the same way has another ID.
+func (t *target) lostID() (id string, isShown bool) {
+	if t.lost == errMissing || t.lost == table.ErrDropped {
+		return t.droppedID()
+	}
+	stamp := t.sink.lastStamp(t.Name)
+	if isOwn := t.Ledger.Cluster == t.sink.env.Cluster && t.Ledger.Connector == t.sink.env.Connector; isOwn {
+		stamp = max(stamp, t.Ledger.Stamp())
+	}
+	return t.sink.warningID(fmt.Sprint(t.Name, t.lost.Why, stamp))
+}
+
 func (t *target) warnings() (all []string) {
 	if t.lost != nil {
-		// With the stamps, a table that is built again and then lost in the same way has another ID.
-		id, isShown := t.sink.warningID(fmt.Sprint(t.Name, t.lost.Why, t.Ledger.Stamp(), t.sink.lastStamp(t.Name)))
-		if t.lost == errMissing || t.lost == table.ErrDropped {
-			id, isShown = t.droppedID()
-		}
-		if isShown {
+		if id, isShown := t.lostID(); isShown {
 			all = append(all, fmt.Sprintf("%v. If no record will need it, add %s to %s", t.failure(t.lost), id, keyDismissed))
 		}
 		return all

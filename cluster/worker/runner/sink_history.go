@@ -84,7 +84,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		case isUnchanged:
 		case p.next > l.Start && p.next <= l.End:
 			n.receipt = history.Lasting(n.receipt)
-		default: // the target gets every record again
+		default: // the target gets all that the partition has, as after a reset
 			n.receipt = ""
 		}
 	}

@@ -110,7 +110,9 @@ func (t *Table) load(ctx context.Context, base *iceberg.Table) (err error) {
 	if stored, _ := ledgerOf(base.Metadata); isRolledBack(base.Metadata, stored) {
 		return ErrRolledBack
 	}
-	t.Ledger.warnOfEdits(base.Metadata)
+	if !t.truncated { // otherwise the edited rows go with the next commit
+		t.Ledger.warnOfEdits(base.Metadata)
+	}
 	t.contents, t.indexed = contents{files: map[fileID]*file{}}, false
 	snapshot, exists := base.Snapshot(base.CurrentSnapshotID)
 	if !exists {

@@ -140,7 +140,7 @@ func isRolledBack(m *iceberg.Metadata, l Ledger) bool {
 	return true
 }
 
-// warnOfEdits looks at the snapshots after the sink's last one, as far as they are kept. A compaction is a "replace", and changes no row.
+// warnOfEdits looks at the snapshots after the sink's last one, as far as they are kept.
 func (l *Ledger) warnOfEdits(m *iceberg.Metadata) {
 	last, id := StoredLedger(m).Snapshot, m.CurrentSnapshotID
 	for range len(m.Snapshots) { // the bound is for a cycle
@@ -148,11 +148,24 @@ func (l *Ledger) warnOfEdits(m *iceberg.Metadata) {
 		if last == 0 || id == last || !kept {
 			return
 		}
-		if s.Summary["operation"] != "replace" {
+		if mayChangeRows(s) {
 			l.Warn("edited", "has had rows added, changed or deleted by another program, so it may differ from its topics. Accepting that "+
 				"covers later edits too; if it was a mistake, build it again")
 			return
 		}
 		id = s.ParentID
 	}
+}
+
+// mayChangeRows is false for a compaction, and for a snapshot whose summary counts files, but none that were added or removed.
+func mayChangeRows(s iceberg.Snapshot) bool {
+	if s.Summary["operation"] == "replace" {
+		return false
+	}
+	for _, key := range []string{"added-data-files", "deleted-data-files", "added-delete-files", "removed-delete-files"} {
+		if s.Total(key) > 0 {
+			return true
+		}
+	}
+	return s.Summary[iceberg.TotalDataFiles] == ""
 }
