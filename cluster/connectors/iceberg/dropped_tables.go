@@ -182,7 +182,7 @@ func (s *sink) namelessWarnings() []string {
 		"Such a table was dropped or not restored, and its rows are gone, unless it lies where the sink no longer looks. It looks again "+
 		"when the task starts. To accept %s, add %s to %s, or %s for every dropped table, also later ones. To build the tables again %s",
 		len(tables), strings.Join(from, ", "), accepted, strings.Join(shown, ","), keyDismissed, anyID,
-		s.rebuildSteps("remove every table "+fedByTopics, from))}
+		s.rebuildSteps("remove every table "+s.fedByTopics(), from))}
 }
 
 // droppedWarnings is for a table that takes records again. With the first one, warnIfDropped takes over.

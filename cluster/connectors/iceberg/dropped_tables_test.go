@@ -244,20 +244,26 @@ func TestEditByAnotherProgram(t *testing.T) {
 	a.restart(a.accepting(nil, false)...).expectWarning("")
 }
 
-// Goal: an accepted rollback stays accepted, but does not cover one of the table that is built again.
+// Goal: an accepted rollback stays accepted, but covers neither a further one, nor one of the table that is built again.
 func TestTableIsRolledBackTwice(t *testing.T) {
 	w, settings := newWorld(t), exprRouter("value.to")
 	a := w.start(settings...)
 	for range 2 {
 		a.feed(1, 0)
-		m := *w.tables[tableNamed("t0")].Metadata
-		m.CurrentSnapshotID = 0
-		w.keep(tableNamed("t0"), &m)
-		a.wait(1)
-		warning := a.expectOf("t0", "rolled back")
-		settings = a.accepting(settings, false)
-		a = a.restart(settings...)
-		a.expectWarning("")
+		first, warning := w.tables[tableNamed("t0")].CurrentSnapshotID, ""
+		a.feed(1, 1)
+		for _, snapshot := range []int64{first, 0} {
+			m := *w.tables[tableNamed("t0")].Metadata
+			m.CurrentSnapshotID = snapshot
+			w.keep(tableNamed("t0"), &m)
+			if a.wait(1); snapshot == 0 { // the sink no longer looks at a table that it cannot continue
+				a = a.restart(settings...)
+			}
+			warning = a.expectOf("t0", "rolled back")
+			settings = a.accepting(settings, false)
+			a = a.restart(settings...)
+			a.expectWarning("")
+		}
 		a.followAdvice(warning)
 		a = a.restart(settings...)
 	}

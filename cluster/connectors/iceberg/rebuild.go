@@ -110,13 +110,19 @@ func (t *target) rebuildAdvice() string {
 			", as far as they exist"
 	}
 	if b.isPartial {
-		remove += "; remove any further table " + fedByTopics
+		remove += "; remove any further table " + t.sink.fedByTopics()
 	}
 	return "To build it again " + t.sink.rebuildSteps(remove, b.topics)
 }
 
-const fedByTopics = "that these topics feed (`millstream iceberg ls` lists those of the built-in catalog), or it gets its records " +
-	"twice, and reset its other topics too"
+// fedByTopics follows the word "table" in the advice.
+func (s *sink) fedByTopics() string {
+	hint := ""
+	if s.router.builtIn {
+		hint = " (`millstream iceberg ls` lists them)"
+	}
+	return "that these topics feed" + hint + ", or it gets its records twice, and reset its other topics too"
+}
 
 // rebuildSteps takes the words for the removal of the tables.
 func (s *sink) rebuildSteps(remove string, topics []string) string {

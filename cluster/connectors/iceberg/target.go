@@ -308,7 +308,7 @@ func (s *sink) warningID(subject string) (id string, isShown bool) {
 	return id, !slices.Contains(s.task.Config.List(keyDismissed), id)
 }
 
-// lostID is like warningID. With the stamp, a table that is built again and then lost in the same way has another ID.
+// lostID is like warningID. A further rollback has another ID, and so has the same loss after the table was built again.
 func (t *target) lostID() (id string, isShown bool) {
 	if t.lost == errMissing || t.lost == table.ErrDropped {
 		return t.droppedID()
@@ -317,7 +317,7 @@ func (t *target) lostID() (id string, isShown bool) {
 	if isOwn := t.Ledger.Cluster == t.sink.env.Cluster && t.Ledger.Connector == t.sink.env.Connector; isOwn {
 		stamp = max(stamp, t.Ledger.Stamp())
 	}
-	return t.sink.warningID(fmt.Sprint(t.Name, t.lost.Why, stamp))
+	return t.sink.warningID(fmt.Sprint(t.Name, t.lost.Why, stamp, t.RolledBackTo))
 }
 
 func (t *target) warnings() (all []string) {

@@ -108,6 +108,7 @@ func (t *Table) load(ctx context.Context, base *iceberg.Table) (err error) {
 		}
 	}(t.contents)
 	if stored, _ := ledgerOf(base.Metadata); isRolledBack(base.Metadata, stored) {
+		t.RolledBackTo = base.CurrentSnapshotID
 		return ErrRolledBack
 	}
 	if !t.truncated { // otherwise the edited rows go with the next commit

@@ -34,6 +34,8 @@ type Table struct {
 	// Ledger and Properties are stored by the next Commit. The caller changes the Ledger's mode, offsets, warnings and routing.
 	Ledger     Ledger
 	Properties map[string]string
+	// RolledBackTo is the current snapshot, after ErrRolledBack.
+	RolledBackTo int64
 
 	env  *Env
 	base *iceberg.Table // nil if there is no table
