@@ -151,6 +151,10 @@ func (s *sink) listNamespace(ctx context.Context, namespace string) (tables, chi
 }
 
 func (s *sink) namelessWarnings() []string {
+	if s.nameless.isSearching() {
+		return []string{"the sink is still searching the catalog's namespaces for tables that it has written, so their warnings may be " +
+			"missing. This ends by itself"}
+	}
 	if _, isShown := s.warningID(searchSubject); isShown && s.idle.listingFailure != nil { // they may be in that listing
 		return nil
 	}
@@ -169,9 +173,6 @@ func (s *sink) namelessWarnings() []string {
 	}
 	if len(ids) == 0 {
 		return nil
-	} else if s.nameless.isSearching() {
-		return []string{fmt.Sprintf("the sink is still searching the catalog's namespaces for %d of the tables that it has written, so their "+
-			"warnings may be missing. This ends by itself", len(tables))}
 	}
 	from, shown, accepted := slices.Sorted(maps.Keys(topics)), slices.Sorted(maps.Keys(ids)), "this"
 	if len(shown) > maxShownIDs {

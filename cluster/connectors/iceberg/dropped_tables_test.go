@@ -208,7 +208,7 @@ func TestNamelessTablesInOtherNamespaces(t *testing.T) {
 		if a.openIdle(t.Context()); w.now.Sub(began) > 2*searchTimeout {
 			t.Errorf("the start takes %v", w.now.Sub(began))
 		}
-		if all := strings.Join(a.Warnings(), "\n"); strings.Contains(all, "still searching") != (dismissed == "none") {
+		if all := strings.Join(a.Warnings(), "\n"); !strings.Contains(all, "still searching") {
 			t.Errorf("with %s accepted, the first warnings are %q", dismissed, all)
 		}
 		a.wait(40)
@@ -316,6 +316,21 @@ func TestGoingBackIsRepairedByOffsets(t *testing.T) {
 	a.deliver(w.routedRow(0, 2, "orders"))
 	a.expectWarning("")
 	w.expectNumbers("orders", "(1)(2)")
+}
+
+// Goal: a table that goes back after a move of the offsets warns, also beneath an accepted gap.
+func TestGoingBackAfterMovingOfOffsets(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.routedRow(0, 1, "orders"))
+	earlier := w.tables[orders]
+	a.deliver(w.routedRow(0, 2, "orders"))
+	w.offsets[0]++
+	w.moveOffsets()
+	a = a.restart()
+	accepted := a.accepting(nil, false)
+	w.tables[orders] = earlier
+	a.restart(accepted...).expectOf("orders", "has gone back")
 }
 
 // moveOffsets is setOffsets as the runner does it for offsets after the start.

@@ -113,7 +113,7 @@ func (s *sink) beginReceipts() {
 	for p, text := range s.receipts {
 		text, isAccepted := history.CutAccepted(text)
 		if head, roster := cutRoster(text); head == "" {
-			roster, _ = cutRoster(roster) // without the stamps: the move may repair a table that has gone back, or else leaves it a gap
+			s.moved = append(s.moved, p)
 			s.receipts[p] = joinRoster(receiptText(nil, passage{start: s.starts[p]}), roster)
 		} else if isAccepted {
 			all := parseReceipts(text)

@@ -3,6 +3,7 @@ package table
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -157,13 +158,14 @@ func (l *Ledger) warnOfEdits(m *iceberg.Metadata) {
 	}
 }
 
-// mayChangeRows is false for a compaction, and for a snapshot whose summary counts files, but none that were added or removed.
+// mayChangeRows is false for a compaction, and for a snapshot whose summary counts files, but nothing that was added or removed.
 func mayChangeRows(s iceberg.Snapshot) bool {
 	if s.Summary["operation"] == "replace" {
 		return false
 	}
-	for _, key := range []string{"added-data-files", "deleted-data-files", "added-delete-files", "removed-delete-files"} {
-		if s.Total(key) > 0 {
+	for key := range s.Summary {
+		verb, _, _ := strings.Cut(key, "-")
+		if isChange := verb == "added" || verb == "deleted" || verb == "removed"; isChange && s.Total(key) > 0 {
 			return true
 		}
 	}
