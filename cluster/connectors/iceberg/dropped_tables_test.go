@@ -303,19 +303,23 @@ func TestFailedLookIsRepeated(t *testing.T) {
 	a.expectWarning("")
 }
 
-// Goal: to set the offsets back to those of a table that has gone back repairs it.
-func TestGoingBackIsRepairedByOffsets(t *testing.T) {
+// Goal: an accepted warning of doubled rows does not cover those that follow a restore of the catalog.
+func TestOffsetsAreSetBackAgainAfterRestore(t *testing.T) {
 	w := newWorld(t)
-	a := w.start()
-	a.deliver(w.routedRow(0, 1, "orders"))
+	a, settings := w.start(), []string(nil)
+	a.deliver(w.routedRow(0, 1, "orders"), w.routedRow(0, 2, "orders"))
 	earlier := w.tables[orders]
-	a.deliver(w.routedRow(0, 2, "orders"))
-	w.tables[orders], w.offsets[0] = earlier, 1
-	w.moveOffsets()
-	a = a.restart()
-	a.deliver(w.routedRow(0, 2, "orders"))
-	a.expectWarning("")
-	w.expectNumbers("orders", "(1)(2)")
+	for round := range 2 {
+		w.tables[orders], w.offsets[0] = earlier, 1
+		w.moveOffsets()
+		a = a.restart(settings...)
+		a.deliver(w.routedRow(0, 2, "orders"))
+		if all := strings.Join(a.Warnings(), "\n"); !strings.Contains(all, "has records twice") {
+			t.Fatalf("in round %d the warnings are %q", round, all)
+		} else if round == 0 {
+			settings = a.accepting(nil, false)
+		}
+	}
 }
 
 // Goal: a table that goes back after a move of the offsets warns, also beneath an accepted gap.

@@ -77,7 +77,14 @@ func (t *target) warnOfReset() {
 		text = "was not emptied when the sink's offsets were set back, so it keeps rows whose changes the sink has missed, and may go back to " +
 			"earlier ones: " + rebuildWords
 	}
-	t.Ledger.Warn("reset "+strconv.Itoa(t.Ledger.Resets), text)
+	var readings []string // a catalog that goes back takes the count with it
+	for p, at := range t.progress {
+		if reading, _ := history.Split(t.sink.readings[p]); at.former > 0 {
+			readings = append(readings, reading)
+		}
+	}
+	slices.Sort(readings)
+	t.Ledger.Warn(fmt.Sprintf("reset %d %08x", t.Ledger.Resets, digest(readings)), text)
 }
 
 // dropFormerTopics forgets the offsets of topics that have been replaced by others of the same names.

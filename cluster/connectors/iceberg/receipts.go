@@ -113,7 +113,6 @@ func (s *sink) beginReceipts() {
 	for p, text := range s.receipts {
 		text, isAccepted := history.CutAccepted(text)
 		if head, roster := cutRoster(text); head == "" {
-			s.moved = append(s.moved, p)
 			s.receipts[p] = joinRoster(receiptText(nil, passage{start: s.starts[p]}), roster)
 		} else if isAccepted {
 			all := parseReceipts(text)

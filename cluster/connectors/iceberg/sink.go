@@ -52,7 +52,6 @@ type sink struct {
 
 	readings, receipts map[connect.Partition]string
 	starts             map[connect.Partition]history.Start
-	moved              []connect.Partition           // during Open: those whose reading begins with this attempt
 	routed             map[string]bool               // routedTopics at Open
 	passages           map[connect.Partition]passage // of the receipts at Open
 	topics             map[string]*topic
@@ -125,7 +124,6 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	if err := s.openKnown(ctx); err != nil {
 		return err
 	}
-	s.moved = nil
 	s.searchLeft(ctx)
 	return nil
 }

@@ -102,17 +102,6 @@ func (s *sink) hasGoneBack(name iceberg.Name, ledger table.Ledger) bool {
 	return ledger.Snapshot != 0 && ledger.Stamp() < s.lastStamp(name)
 }
 
-// noteRepair lowers a table's stamp in each partition whose offset a user has moved so far back that the table gets all that it lacks.
-func (s *sink) noteRepair(name iceberg.Name, ledger table.Ledger) {
-	for _, p := range s.moved {
-		stored, from := ledger.Offsets[offsetKey(p)], s.topics[p.Topic]
-		hasEarlierRecords := from != nil && stored.TopicID == from.ID && stored.Next >= int64(s.starts[p].Offset)
-		if head, roster := cutRoster(s.receipts[p]); hasEarlierRecords && parseStamps(roster).of(name) > ledger.Stamp() {
-			s.receipts[p] = joinRoster(head, withStamp(roster, name, ledger.Stamp()))
-		}
-	}
-}
-
 // hasUncheckedTables reports whether a table may go back unnoticed. One of the built-in catalog cannot go back alone.
 func (s *sink) hasUncheckedTables() bool {
 	for _, text := range s.receipts {

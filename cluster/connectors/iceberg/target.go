@@ -117,7 +117,6 @@ func (t *target) checkHistory() *table.Unusable {
 			}
 		}
 	}
-	t.sink.noteRepair(t.Name, t.Ledger)
 	if t.sink.hasGoneBack(t.Name, t.Ledger) {
 		t.warnOfGoingBack()
 	}
