@@ -303,7 +303,7 @@ func TestFailedLookIsRepeated(t *testing.T) {
 	a.expectWarning("")
 }
 
-// Goal: an accepted warning of doubled rows does not cover those that follow a restore of the catalog.
+// Goal: an accepted warning of doubled rows does not cover those that follow a restore of the catalog, which warns too.
 func TestOffsetsAreSetBackAgainAfterRestore(t *testing.T) {
 	w := newWorld(t)
 	a, settings := w.start(), []string(nil)
@@ -314,7 +314,8 @@ func TestOffsetsAreSetBackAgainAfterRestore(t *testing.T) {
 		w.moveOffsets()
 		a = a.restart(settings...)
 		a.deliver(w.routedRow(0, 2, "orders"))
-		if all := strings.Join(a.Warnings(), "\n"); !strings.Contains(all, "has records twice") {
+		all := strings.Join(a.Warnings(), "\n")
+		if !strings.Contains(all, "has records twice") || strings.Contains(all, "has gone back") != (round == 1) {
 			t.Fatalf("in round %d the warnings are %q", round, all)
 		} else if round == 0 {
 			settings = a.accepting(nil, false)

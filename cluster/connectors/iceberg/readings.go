@@ -78,8 +78,8 @@ func (t *target) warnOfReset() {
 			"earlier ones: " + rebuildWords
 	}
 	var readings []string // a catalog that goes back takes the count with it
-	for p, at := range t.progress {
-		if reading, _ := history.Split(t.sink.readings[p]); at.former > 0 {
+	for _, stored := range t.Ledger.Offsets {
+		if reading, _ := history.Split(stored.Reading); stored.Former > 0 {
 			readings = append(readings, reading)
 		}
 	}
