@@ -350,6 +350,9 @@ func TestPanicCostsItsCall(t *testing.T) {
 	if err := p.Send(rawRequest(1, nil)); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := p.Recv(); err != nil { // or the first request might be the one that panics
+		t.Fatal(err)
+	}
 	port.spoiled.Store(true)
 	if err := p.Send(rawRequest(2, nil)); err != nil {
 		t.Fatal(err)
