@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
 
@@ -157,6 +159,45 @@ func TestDroppedTableAfterOffsetsAreMoved(t *testing.T) {
 	w.awaitWarning("cannot find 1 of the tables")
 	awaitEnd()
 	moveTo("0", "t1")
+	awaitEnd()
+	w.awaitNoWarning()
+}
+
+// Goal: a dropped table is still missed after a Kafka tool has set the offsets, which erases their metadata, but not after a reset.
+func TestDroppedTableAfterToolSetsOffsets(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	f := w.feed("routed", nil)
+	w.putSink(settings{"topics": f.topic, "iceberg.tables.route-field": "to", "iceberg.tables.dynamic-enabled": "true"})
+	admin, group, ends := kadm.NewClient(w.client()), "connect-"+w.sink, kadm.Offsets{}
+	awaitEnd := func() {
+		w.await(func() error {
+			if offsets := w.mustCall("GET", "/connectors/"+w.sink+"/offsets", nil); strings.Count(string(offsets), `"kafka_offset":2}`) != 3 {
+				return fmt.Errorf("the offsets are %s", offsets)
+			}
+			return nil
+		})
+	}
+	f.send(6, func(id int) ([]byte, row) { return fmt.Appendf(nil, `{"to":"t%d"}`, id/3%2), row{} })
+	awaitEnd()
+	w.command("millstream connect stop " + w.sink)
+	w.command("millstream iceberg rm " + w.sink + ".t0 --yes")
+	for p := range int32(3) {
+		ends.AddOffset(f.topic, p, 2, -1)
+	}
+	w.await(func() error { // a task that is stopping may commit once more
+		if err := admin.CommitAllOffsets(t.Context(), group, ends); err != nil || len(w.status().Tasks) == 0 {
+			return err
+		}
+		return fmt.Errorf("the task has not stopped")
+	})
+	w.command("millstream connect resume " + w.sink)
+	w.awaitWarning("cannot find 1 of the tables")
+
+	w.command("millstream connect stop " + w.sink)
+	w.command("millstream iceberg rm " + w.sink + ".t1 --yes")
+	w.command("millstream connect offsets " + w.sink + " --reset --yes")
+	w.command("millstream connect resume " + w.sink)
 	awaitEnd()
 	w.awaitNoWarning()
 }

@@ -22,6 +22,7 @@ import (
 //
 // A reset, a Kafka tool and a task of 0.3.0 all erase that lineage, while the target keeps the ids of the branch. So the lineage of a
 // partition that may have forked has a copy in a second group, which has no offsets. A sink with neither infers a branch, and warns.
+// A partition with a history.Lasting receipt has a copy too, which keeps that.
 //
 // Invariant: a plugin gets no record from after a fork until the fork's branch is committed. A fetch that meets one reopens the sink.
 
@@ -31,7 +32,7 @@ const historySuffix = "~history"
 // HistoryGroup returns the name of that group for a connector.
 func HistoryGroup(connector string) string { return Group(connector) + historySuffix }
 
-// IsHistoryGroup reports whether a group only remembers a sink's restores and recoveries, and reads nothing.
+// IsHistoryGroup reports whether a group only has the copies of a sink's lineages, and reads nothing.
 func IsHistoryGroup(name string) bool {
 	return strings.HasPrefix(name, Group("")) && strings.HasSuffix(name, historySuffix)
 }
@@ -139,7 +140,10 @@ func (k *sink) copyLineages(ctx context.Context) error {
 		_, there := k.Port.Table().TopicByID(p.topic.ID)
 		n := p.lineageNote()
 		n.fetched, n.sentBound, n.incidents, n.drops, n.dayFirstAt = 0, sentBound{}, "", task.Drops{}, 0 // they would double the commits
-		if there && n != p.copied && (p.leaderEpoch >= history.Gap || p.branch.ID != "" || p.inferred) {
+		n.receipt = history.Lasting(p.receipt)
+		mayHaveForked, hasCopy := p.leaderEpoch >= history.Gap || p.branch.ID != "" || p.inferred, p.copied.topic == n.topic
+		isLocated := p.leaderEpoch > 0
+		if there && n != p.copied && (mayHaveForked || isLocated && (n.receipt != "" || hasCopy)) {
 			o := offsetOf(p.name(), -1)
 			o.Metadata = n.String()
 			offsets, due[p] = append(offsets, o), n
