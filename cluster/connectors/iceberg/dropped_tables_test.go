@@ -25,10 +25,14 @@ func (a *attempt) accepting(settings []string, isForAll bool) []string {
 		a.w.t.Fatalf("warnings: %q", all)
 	}
 	ids := idsToAccept.FindStringSubmatch(all[0])
+	id := ids[1]
 	if isForAll {
-		return slices.Concat(settings, []string{keyDismissed, ids[2]})
+		id = ids[2]
 	}
-	return slices.Concat(settings, []string{keyDismissed, ids[1]})
+	if at := slices.Index(settings, keyDismissed); at >= 0 {
+		id += "," + settings[at+1]
+	}
+	return slices.Concat(settings, []string{keyDismissed, id})
 }
 
 // wait lets so many minutes pass.
@@ -82,6 +86,9 @@ func TestNamelessTablesAreAcceptedOrBuiltAgain(t *testing.T) {
 			w.receipts[p] = joinRoster(head, r.String())
 		}
 	}
+	a = a.restart(router...)
+	a.expectWarning("too many tables to watch")
+	router = a.accepting(router, false)
 	a = a.restart(router...)
 	a.expectWarning("")
 	delete(w.tables, tableNamed("t0"))
@@ -182,10 +189,22 @@ func TestOtherTablesAreNotTakenForDroppedOnes(t *testing.T) {
 	_, err := w.Create(t.Context(), tableNamed("other"), iceberg.Draft{Fields: w.tables[tableNamed("t0")].Schema().Fields})
 	must(t, err)
 	a = a.restart(router...)
+	a = a.restart(a.accepting(router, false)...)
 	a.expectWarning("")
 	delete(w.tables, tableNamed("t0"))
 	a.wait(15)
 	a.expectWarning(`table "test.t0" was dropped`)
+}
+
+// Goal: the status says so if an idle table has no room among the watched ones.
+func TestTooManyIdleTables(t *testing.T) {
+	a := newWorld(t).start(exprRouter("value.to")...)
+	for i := range maxOpenTables {
+		a.watch(tableNamed(fmt.Sprint("t", i)), true)
+	}
+	a.expectWarning("")
+	a.watch(orders, true)
+	a.expectWarning("too many tables to watch")
 }
 
 // Goal: tables that a field has named in many namespaces are found again and watched, also in a slow catalog, which does not hold up the

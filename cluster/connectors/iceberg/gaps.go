@@ -36,7 +36,7 @@ const (
 // The subjects of stored warnings begin with these. The tables that records name may be thousands, so they share a warning and its ID.
 const (
 	subjectGap       = "gap: "
-	subjectSharedGap = "shared gap: "
+	subjectSharedGap = table.SharedSubject
 )
 
 // gap has the offsets of a partition that the sink has passed without a table's route.
@@ -227,7 +227,7 @@ func (s *sink) sharedGapWarnings() (all []string) {
 			others = fmt.Sprintf(" The same holds for %d more: %.800s.", len(names), strings.Join(names, ", "))
 		}
 		id, _ := s.warningID(subject)
-		all = append(all, fmt.Sprintf("table %q %s.%s To accept that for all tables that records name, also later ones, add %s to %s. %s",
+		all = append(all, fmt.Sprintf("table %q %s.%s To accept that for all tables, also later ones, add %s to %s. %s",
 			first.Name, first.Ledger.Warnings[subject], others, id, keyDismissed, first.rebuildAdvice()))
 	}
 	return all

@@ -21,19 +21,30 @@ import (
 
 // idleWatch has the sink's tables that are not open. Like the open ones, they are looked at again and again.
 type idleWatch struct {
-	queue []iceberg.Name        // the next is first
-	isOwn map[iceberg.Name]bool // has those, and the one whose turn it is; false for one that has never loaded
-	due   time.Time
+	queue   []turn                // the next is first
+	isOwn   map[iceberg.Name]bool // has those, and the one whose turn it is; false for one that has never loaded
+	stepDue time.Time
 
+	hasOverflowed  bool // a table had no room in the queue
 	listingFailure error
 	failures       map[iceberg.Name]error // until the table's next turn, if it gets one
 }
 
-func (w *idleWatch) add(name iceberg.Name, isOwn bool) {
-	if _, isQueued := w.isOwn[name]; isQueued {
+type turn struct {
+	name iceberg.Name
+	due  time.Time
+}
+
+// watch gives a table a turn after lookAgainTime.
+func (s *sink) watch(name iceberg.Name, isOwn bool) {
+	w := &s.idle
+	switch _, isQueued := w.isOwn[name]; {
+	case isQueued:
 		w.isOwn[name] = isOwn
-	} else if len(w.queue) < maxOpenTables {
-		w.queue, w.isOwn[name] = append(w.queue, name), isOwn
+	case len(w.queue) < maxOpenTables:
+		w.queue, w.isOwn[name] = append(w.queue, turn{name, s.task.Now().Add(lookAgainTime)}), isOwn
+	default:
+		w.hasOverflowed = true
 	}
 }
 
@@ -47,7 +58,7 @@ func (w *idleWatch) failure() error {
 
 // openIdle opens the tables that may have to warn. It continues after an error, since no record may ever need that table.
 func (s *sink) openIdle(ctx context.Context) {
-	s.idle = idleWatch{due: s.task.Now().Add(lookAgainTime), isOwn: map[iceberg.Name]bool{}, failures: map[iceberg.Name]error{}}
+	s.idle = idleWatch{isOwn: map[iceberg.Name]bool{}, failures: map[iceberg.Name]error{}}
 	s.beginNameless()
 	formats := map[iceberg.Name]bool{}
 	for _, text := range s.router.tables {
@@ -81,16 +92,18 @@ func (s *sink) openIdle(ctx context.Context) {
 	s.searchNameless(ctx, searchTimeout)
 }
 
-// watchIdle looks at one table, if that is due, and at each at most once in lookAgainTime.
+// watchIdle takes one step through the tables whose turn has come.
 func (s *sink) watchIdle(ctx context.Context) {
 	w, began := &s.idle, s.task.Now()
-	if len(w.queue) == 0 || began.Before(w.due) {
+	if began.Before(w.stepDue) {
 		return
 	}
-	name, pause := w.queue[0], lookAgainTime/time.Duration(len(w.queue))
-	w.queue = w.queue[1:]
-	s.lookAt(ctx, name)
-	w.due = began.Add(max(pause, searchShare*s.task.Now().Sub(began)))
+	for len(w.queue) > 0 && !began.Before(w.queue[0].due) && s.task.Now().Sub(began) < stepTime && ctx.Err() == nil {
+		name := w.queue[0].name
+		w.queue = w.queue[1:]
+		s.lookAt(ctx, name)
+	}
+	w.stepDue = began.Add(searchShare * s.task.Now().Sub(began))
 }
 
 // lookAt is for a table that is not in the queue. One that stays closed gets another turn if the sink has fed it, or warns of its failure.
@@ -104,7 +117,7 @@ func (s *sink) lookAt(ctx context.Context, name iceberg.Name) {
 	isOwn = isOwn || s.hasSurelyFed(name)
 	delete(w.isOwn, name)
 	if _, isShown := s.warningID(searchSubject); s.targets[name] == nil && (isOwn || err != nil && isShown) {
-		w.add(name, isOwn)
+		s.watch(name, isOwn)
 	}
 }
 
@@ -235,6 +248,18 @@ func (s *sink) idleWarnings() []string {
 	return []string{fmt.Sprintf("the warnings of tables that no record has reached since the task started may be missing, such as of rows "+
 		"from a former topic, or that a table is no longer written: %v. To look again, run `millstream connect stop %s` and "+
 		"`millstream connect resume %[2]s`; to accept this, add %s to %s", failure, s.task.Connector, id, keyDismissed)}
+}
+
+// unwatchedSubject gives the ID of the warning that the sink cannot watch each idle table.
+const unwatchedSubject = "unwatched tables"
+
+func (s *sink) unwatchedWarnings() []string {
+	id, isShown := s.warningID(unwatchedSubject)
+	if !isShown || !s.idle.hasOverflowed && !s.hasShortHashes() {
+		return nil
+	}
+	return []string{fmt.Sprintf("the sink writes too many tables to watch each idle one, so one that is dropped or changed may warn only "+
+		"when it gets its next record: build each table again that you drop or change. To accept this, add %s to %s", id, keyDismissed)}
 }
 
 func compareNames(a, b iceberg.Name) int { return strings.Compare(a.String(), b.String()) }

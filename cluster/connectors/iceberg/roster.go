@@ -124,6 +124,18 @@ func (s *sink) hasFed(from *topic, name iceberg.Name) (mayHave, isCertain bool) 
 	return mayHave, isCertain
 }
 
+// hasShortHashes reports whether a roster has outgrown its room, unless the settings name the tables of its topic.
+func (s *sink) hasShortHashes() bool {
+	for p, text := range s.receipts {
+		_, encoded := cutRoster(text)
+		const shiftChars = 4 // the first group of base64, which spares parsing the rest at each call
+		if from := s.topics[p.Topic]; parseRoster(encoded[:min(len(encoded), shiftChars)]).shift > 0 && from != nil && from.hasUnnamedTables() {
+			return true
+		}
+	}
+	return false
+}
+
 // hasSurelyFed is hasFed for any topic. It trusts no shortened hash, since it is asked about other programs' tables too.
 func (s *sink) hasSurelyFed(name iceberg.Name) bool {
 	for _, from := range s.topics {

@@ -196,7 +196,7 @@ func (s *sink) forgetTables(ctx context.Context, names []iceberg.Name) error {
 		for name, t := range s.targets {
 			if len(t.warnings())+len(t.sharedGaps()) == 0 {
 				if delete(s.targets, name); !t.isUnwritten() {
-					s.idle.add(name, true)
+					s.watch(name, true)
 				}
 			}
 		}
@@ -349,7 +349,8 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string {
-	all := slices.Concat(s.idleWarnings(), s.leftWarnings(), s.sharedGapWarnings(), s.uncheckedWarnings(), s.namelessWarnings())
+	all := slices.Concat(s.idleWarnings(), s.leftWarnings(), s.sharedGapWarnings(), s.uncheckedWarnings(), s.unwatchedWarnings(),
+		s.namelessWarnings())
 	for _, t := range s.targets {
 		all = append(all, t.warnings()...)
 	}

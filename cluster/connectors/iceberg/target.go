@@ -274,7 +274,7 @@ func (t *target) commitRows(ctx context.Context) error {
 }
 
 func (t *target) maintain(ctx context.Context) (err error) {
-	if t.decided && t.sink.task.Config.Bool(keyMaintenance) { // its commits would store a mode
+	if err = t.StoreReview(ctx); err == nil && t.decided && t.sink.task.Config.Bool(keyMaintenance) { // its commits would store a mode
 		t.sink.hold(fileBytes)
 		err = t.Maintain(ctx)
 	}

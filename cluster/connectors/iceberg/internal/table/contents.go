@@ -112,7 +112,7 @@ func (t *Table) load(ctx context.Context, base *iceberg.Table) (err error) {
 		return ErrRolledBack
 	}
 	if !t.truncated { // otherwise the edited rows go with the next commit
-		t.Ledger.warnOfEdits(base.Metadata)
+		t.Ledger.warnOfOthers(base.Metadata)
 	}
 	t.contents, t.indexed = contents{files: map[fileID]*file{}}, false
 	snapshot, exists := base.Snapshot(base.CurrentSnapshotID)

@@ -3,7 +3,6 @@ package table
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -24,6 +23,8 @@ type Ledger struct {
 	Sequence int64 `json:"sequence"`
 	// StampMs is the time of that commit, but later than any before; see Stamp.
 	StampMs int64 `json:"stamp,omitempty"`
+	// Schema is the ID of that commit's schema.
+	Schema *int `json:"schema,omitempty"`
 
 	Upsert bool `json:"upsert,omitempty"`
 	Raw    bool `json:"raw,omitempty"` // values are not taken apart
@@ -70,6 +71,9 @@ type Route struct {
 // Stamp grows with each commit of the sink. Unlike Sequence, it is not used again after the catalog has gone back, so it also shows that
 // a table lacks a commit if a second restore has brought back those that the first has taken.
 func (l Ledger) Stamp() int64 { return max(l.StampMs, l.Sequence) }
+
+// SharedSubject begins the subject of a warning whose ID is the same in all tables.
+const SharedSubject = "shared gap: "
 
 // maxWarnings bounds the Ledger.
 const maxWarnings = 50
@@ -139,35 +143,4 @@ func isRolledBack(m *iceberg.Metadata, l Ledger) bool {
 		id = s.ParentID
 	}
 	return true
-}
-
-// warnOfEdits looks at the snapshots after the sink's last one, as far as they are kept.
-func (l *Ledger) warnOfEdits(m *iceberg.Metadata) {
-	last, id := StoredLedger(m).Snapshot, m.CurrentSnapshotID
-	for range len(m.Snapshots) { // the bound is for a cycle
-		s, kept := m.Snapshot(id)
-		if last == 0 || id == last || !kept {
-			return
-		}
-		if mayChangeRows(s) {
-			l.Warn("edited", "has had rows added, changed or deleted by another program, so it may differ from its topics. Accepting that "+
-				"covers later edits too; if it was a mistake, build it again")
-			return
-		}
-		id = s.ParentID
-	}
-}
-
-// mayChangeRows is false for a compaction, and for a snapshot whose summary counts files, but nothing that was added or removed.
-func mayChangeRows(s iceberg.Snapshot) bool {
-	if s.Summary["operation"] == "replace" {
-		return false
-	}
-	for key := range s.Summary {
-		verb, _, _ := strings.Cut(key, "-")
-		if isChange := verb == "added" || verb == "deleted" || verb == "removed"; isChange && s.Total(key) > 0 {
-			return true
-		}
-	}
-	return s.Summary[iceberg.TotalDataFiles] == ""
 }

@@ -38,3 +38,19 @@ func TestStoredProperties(t *testing.T) {
 		t.Errorf("after its check: %v, %v", err, table.unchecked)
 	}
 }
+
+// Goal: a review and the schema of the last commit keep their meaning. Method: the sample of their first format.
+func TestStoredReview(t *testing.T) {
+	m := &iceberg.Metadata{CurrentSnapshotID: 9}
+	sample, err := os.ReadFile("../../../../../tests/stored/testdata/iceberg-review-1.json")
+	if err == nil {
+		err = json.Unmarshal(sample, &m.Properties)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := StoredLedger(m)
+	if got, want := reviewOf(m, l.Snapshot), (review{1, 9, true, true}); got != want || l.Schema == nil || *l.Schema != 3 {
+		t.Errorf("the review is read as %+v, and the ledger as %s", got, l)
+	}
+}

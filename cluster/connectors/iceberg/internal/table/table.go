@@ -74,8 +74,8 @@ func Open(ctx context.Context, env *Env, name iceberg.Name) (*Table, error) {
 	return t, t.begin(ctx, base)
 }
 
-// OwnLedger reads only a table's metadata. It returns an empty Ledger unless this connector of this cluster has written the table.
-// With an *Unusable, it returns the Ledger too.
+// OwnLedger reads only a table's metadata, and stores its review. It returns an empty Ledger unless this connector of this cluster has
+// written the table. With an *Unusable, it returns the Ledger too.
 func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error) {
 	base, err := env.Catalog.Load(ctx, name)
 	if err != nil {
@@ -88,7 +88,8 @@ func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error)
 	if err == nil && isRolledBack(base.Metadata, l) {
 		err = ErrRolledBack
 	} else if err == nil {
-		l.warnOfEdits(base.Metadata)
+		l.warnOfOthers(base.Metadata)
+		_, _ = storeReview(ctx, env.Catalog, base) // as in StoreReview
 	}
 	return l, err
 }
