@@ -206,9 +206,14 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) (isOwn bool
 
 // isNotable reports whether a table has records of the task's topics, and either warnings, or keyed rows of another reading.
 func (s *sink) isNotable(ledger table.Ledger) bool {
+	hasWarnings := false
+	for subject := range ledger.Warnings {
+		_, isShown := s.warningID(subject) // an accepted one that is shared would open every table
+		hasWarnings = hasWarnings || isShown || !strings.HasPrefix(subject, subjectSharedGap)
+	}
 	for key, stored := range ledger.Offsets {
 		name, _, _ := strings.Cut(key, "/")
-		if now := s.topics[name]; now != nil && (len(ledger.Warnings) > 0 || ledger.Upsert && (stored.Former > 0 || now.ID != stored.TopicID)) {
+		if now := s.topics[name]; now != nil && (hasWarnings || ledger.Upsert && (stored.Former > 0 || now.ID != stored.TopicID)) {
 			return true
 		}
 	}

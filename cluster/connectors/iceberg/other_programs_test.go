@@ -59,11 +59,11 @@ func TestSnapshotsOfOthersExpire(t *testing.T) {
 	}
 }
 
-// Goal: one ID accepts unseen snapshots in all tables, but no edit that the sink sees.
+// Goal: one ID accepts unseen snapshots in all tables, but no edit that the sink sees, also if unseen ones follow it.
 func TestUnseenSnapshotsAreAccepted(t *testing.T) {
 	w, router := newWorld(t), exprRouter("value.to")
 	a := w.start(router...)
-	a.feed(3, 0)
+	a.feed(15, 0)
 	for name := range w.tables {
 		w.compact(name)
 		w.compact(name)
@@ -71,8 +71,16 @@ func TestUnseenSnapshotsAreAccepted(t *testing.T) {
 	}
 	a = a.restart(router...)
 	a = a.restart(a.accepting(router, false)...)
-	a.expectWarning("")
-	w.deleteRows(tableNamed("t1"))
+	if a.expectWarning(""); len(a.targets) == len(w.tables) {
+		t.Error("all tables are open")
+	}
+	name := tableNamed("t1")
+	w.deleteRows(name)
+	a.wait(1)
+	a.expectWarning("deleted by another program")
+	w.compact(name)
+	w.compact(name)
+	w.expireAll(name)
 	a.wait(1)
 	a.expectWarning("deleted by another program")
 }
@@ -124,6 +132,7 @@ func TestColumnsOfOthers(t *testing.T) {
 		s := &columns[slices.IndexFunc(columns, func(f iceberg.Field) bool { return f.Name == "s" })]
 		s.Type.Fields = slices.Clone(s.Type.Fields)
 		w.keep(orders, m.Apply(iceberg.Change{Schema: &iceberg.Schema{ID: m.NextSchemaID(), Fields: edit(columns, &s.Type.Fields[0])}}, 0))
+		w.tables[orders].Schemas = w.tables[orders].Schemas[1:] // as an expiry may leave them
 		a = a.restart()
 		a.expectWarning(want)
 		a.deliver(w.record(0, "", `{"a":3,"s":{"b":4}}`))

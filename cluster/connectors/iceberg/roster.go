@@ -96,7 +96,7 @@ const (
 	subjectMaybeDropped = subjectSharedGap + "dropped"
 )
 
-// addToRosters is for a table that exists. It restores what a reset, or a tool that sets offsets, has erased.
+// addToRosters is for a table that exists. It restores what a reset has erased.
 func (s *sink) addToRosters(name iceberg.Name, ledger table.Ledger) {
 	for p, text := range s.receipts {
 		stored := ledger.Offsets[offsetKey(p)]

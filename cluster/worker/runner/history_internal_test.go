@@ -368,6 +368,23 @@ func TestAcceptedReceipt(t *testing.T) {
 	}
 }
 
+// Goal: the copy of a receipt serves after a tool has set the offset, but neither after a reset nor for another topic of that name.
+func TestCopiedReceipt(t *testing.T) {
+	topic := &placement.Topic{Name: "t", ID: record.TopicID{1}}
+	copied := (&part{topic: topic, lineage: lineage{leaderEpoch: 2, cluster: crc32.ChecksumIEEE([]byte("c"))}}).lineageNote()
+	copied.receipt = ".roster"
+	for _, c := range []struct {
+		topic  *placement.Topic
+		offset record.Offset
+		want   string
+	}{{topic, 20, ".roster"}, {topic, 0, ""}, {topic, -1, ""}, {&placement.Topic{Name: "t", ID: record.TopicID{2}}, 20, ""}} {
+		p := part{topic: c.topic, stored: broker.CommitOffset{Offset: c.offset}, copied: copied}
+		if err := p.locate(logWithEpochs(0, 2, 0), "c", time.Now()); err != nil || p.receipt != c.want || p.hasForked {
+			t.Errorf("at %d of %v: %q, %v, forked: %v", c.offset, c.topic.ID, p.receipt, err, p.hasForked)
+		}
+	}
+}
+
 // Goal: the longest receipt fits into a note, and the incidents that it displaces are still shown.
 func TestIncidentsGiveWayToReceipt(t *testing.T) {
 	p := &part{topic: &placement.Topic{}, lineage: lineage{receipt: strings.Repeat("r", history.MaxReceiptBytes)}}

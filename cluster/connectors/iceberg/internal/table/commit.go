@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -115,7 +116,7 @@ func (t *Table) publish(ctx context.Context, e *edit) error {
 	ledger, nowMs := t.Ledger, t.env.Now().UnixMilli()
 	s.TimestampMs = max(nowMs, t.base.LastUpdatedMs)
 	ledger.Snapshot, ledger.Sequence, ledger.StampMs = s.ID, s.Sequence, max(nowMs, ledger.Stamp()+1)
-	ledger.Schema = &schema.ID
+	ledger.Columns = columnsOf(schema.Fields, math.MaxInt)
 	change.Snapshot, change.Properties[ledgerProperty] = &s, ledger.String()
 	next, failure := t.env.Catalog.Commit(ctx, t.base, change)
 	if failure != nil {

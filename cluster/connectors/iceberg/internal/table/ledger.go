@@ -23,8 +23,8 @@ type Ledger struct {
 	Sequence int64 `json:"sequence"`
 	// StampMs is the time of that commit, but later than any before; see Stamp.
 	StampMs int64 `json:"stamp,omitempty"`
-	// Schema is the ID of that commit's schema.
-	Schema *int `json:"schema,omitempty"`
+	// Columns are those of that commit.
+	Columns Columns `json:"columns,omitzero"`
 
 	Upsert bool `json:"upsert,omitempty"`
 	Raw    bool `json:"raw,omitempty"` // values are not taken apart

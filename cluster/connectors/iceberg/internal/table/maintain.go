@@ -24,6 +24,7 @@ const (
 type upkeep struct {
 	failure   error
 	retryAt   time.Time
+	reviewAt  time.Time // StoreReview has failed, and waits until then
 	orphansAt time.Time // when they are next looked for
 	unproven  error     // why the last search has deleted none
 	unchecked error     // why expiry may delete nothing; see checkExpiry

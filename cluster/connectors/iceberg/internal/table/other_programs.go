@@ -10,8 +10,11 @@ package table
 import (
 	"context"
 	"encoding/json"
-	"slices"
+	"errors"
+	"strconv"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -54,8 +57,8 @@ func reviewOf(m *iceberg.Metadata, last int64) review {
 		case id == stored.UpTo:
 			r.IsEdited, r.HasUnseen = r.IsEdited || stored.IsEdited, stored.HasUnseen
 			return r
-		case !kept:
-			r.HasUnseen = true
+		case !kept: // the stored review may be of the snapshots before it
+			r.IsEdited, r.HasUnseen = r.IsEdited || stored.IsEdited, true
 			return r
 		}
 		id, r.IsEdited = s.ParentID, r.IsEdited || mayChangeRows(s)
@@ -88,18 +91,22 @@ func storeReview(ctx context.Context, catalog iceberg.Catalog, base *iceberg.Tab
 }
 
 // StoreReview keeps what is known of other programs' snapshots, which may then expire. A failed commit is no error, since it can only add
-// a warning, and the next call tries again. Errors: *Unusable, ErrReplaced.
+// a warning. Errors: *Unusable, ErrReplaced.
 func (t *Table) StoreReview(ctx context.Context) error {
-	if t.base == nil {
+	if t.base == nil || t.env.Now().Before(t.reviewAt) {
 		return nil
 	}
-	if now, err := storeReview(ctx, t.env.Catalog, t.base); err == nil && now != t.base {
+	switch now, err := storeReview(ctx, t.env.Catalog, t.base); {
+	case err == nil && now != t.base:
 		return t.follow(ctx, now, nil)
+	case err != nil && !errors.Is(err, iceberg.ErrConflict):
+		t.env.Logger.Warn("a table's note of other programs' snapshots is not stored yet", "identity", t.Name.String(), "err", err)
+		t.reviewAt = t.env.Now().Add(upkeepBackoff)
 	}
 	return nil
 }
 
-// warnOfOthers sets the warnings about what other programs have done since the sink's last commit. Undoing that ends them.
+// warnOfOthers sets the warnings about what other programs have done since the sink's last commit. A rollback ends them.
 func (l *Ledger) warnOfOthers(m *iceberg.Metadata) {
 	stored := StoredLedger(m)
 	warnIf := func(isDue bool, subject, text string) {
@@ -114,27 +121,24 @@ func (l *Ledger) warnOfOthers(m *iceberg.Metadata) {
 		"Accepting that covers later edits too; if it was a mistake, build it again")
 	warnIf(r.HasUnseen, subjectUnseen, "has had snapshots of another program that expired before the sink saw them. Unless they were "+
 		"compactions, it may differ from its topics. Let snapshots expire only when they are some hours old")
-	warnIf(hasLostColumn(m, stored), subjectColumns, "has had a column dropped or renamed by another program, so earlier rows may lack "+
+	hasLostColumn := columnsOf(m.Schema().Fields, stored.Columns.LastID) != stored.Columns
+	warnIf(hasLostColumn, subjectColumns, "has had a column dropped or renamed by another program, so earlier rows may lack "+
 		"values under that name. Accepting that covers later changes too; if it was a mistake, build it again")
 }
 
-// hasLostColumn compares the current schema with that of the sink's last commit. If that has expired, it assumes a loss.
-func hasLostColumn(m *iceberg.Metadata, l Ledger) bool {
-	if l.Schema == nil || *l.Schema == m.CurrentSchemaID {
-		return false
-	}
-	at := slices.IndexFunc(m.Schemas, func(s iceberg.Schema) bool { return s.ID == *l.Schema })
-	return at < 0 || lacksField(m.Schema().Fields, m.Schemas[at].Fields)
+// Columns identifies the fields of a schema, at any depth. A schema's ID would not do, since a catalog may reuse or remove it.
+type Columns struct {
+	LastID int    `json:"last-id"`
+	Digest uint32 `json:"digest"` // the sum of the hashes of their IDs and names
 }
 
-// lacksField reports whether an earlier field, at any depth, is gone or has another name.
-func lacksField(now, earlier []iceberg.Field) bool {
-	byID := make(map[int]iceberg.Field, len(now))
-	for _, f := range now {
-		byID[f.ID] = f
+// columnsOf leaves out the fields after an ID, which were added later.
+func columnsOf(fields []iceberg.Field, lastID int) (c Columns) {
+	for _, f := range fields {
+		if f.ID <= lastID {
+			nested, hash := columnsOf(f.Type.Fields, lastID), xxhash.Sum64String(strconv.Itoa(f.ID)+" "+f.Name)
+			c = Columns{max(c.LastID, f.ID, nested.LastID), c.Digest + uint32(hash) + nested.Digest}
+		}
 	}
-	return slices.ContainsFunc(earlier, func(was iceberg.Field) bool {
-		f, exists := byID[was.ID]
-		return !exists || f.Name != was.Name || lacksField(f.Type.Fields, was.Type.Fields)
-	})
+	return c
 }

@@ -39,7 +39,7 @@ func TestStoredProperties(t *testing.T) {
 	}
 }
 
-// Goal: a review and the schema of the last commit keep their meaning. Method: the sample of their first format.
+// Goal: a review and the columns of the last commit keep their meaning. Method: the sample of their first format.
 func TestStoredReview(t *testing.T) {
 	m := &iceberg.Metadata{CurrentSnapshotID: 9}
 	sample, err := os.ReadFile("../../../../../tests/stored/testdata/iceberg-review-1.json")
@@ -50,7 +50,8 @@ func TestStoredReview(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := StoredLedger(m)
-	if got, want := reviewOf(m, l.Snapshot), (review{1, 9, true, true}); got != want || l.Schema == nil || *l.Schema != 3 {
-		t.Errorf("the review is read as %+v, and the ledger as %s", got, l)
+	columns := columnsOf([]iceberg.Field{{ID: 1, Name: "s", Type: iceberg.Type{Fields: []iceberg.Field{{ID: 2, Name: "b"}}}}}, 2)
+	if got, want := reviewOf(m, l.Snapshot), (review{1, 9, true, true}); got != want || l.Columns != columns {
+		t.Errorf("the review is read as %+v, and the ledger as %s; the columns are %v", got, l, columns)
 	}
 }
