@@ -32,6 +32,31 @@ func (w *world) awaitWarning(words string) (warning string) {
 	return warning
 }
 
+// awaitOffsets waits until the sink has committed an offset in all three partitions.
+func (w *world) awaitOffsets(want int) {
+	w.t.Helper()
+	w.await(func() error {
+		offsets := w.mustCall("GET", "/connectors/"+w.sink+"/offsets", nil)
+		if strings.Count(string(offsets), fmt.Sprintf(`"kafka_offset":%d}`, want)) != 3 {
+			return fmt.Errorf("the offsets are %s", offsets)
+		}
+		return nil
+	})
+}
+
+func (w *world) whileStopped(step func()) {
+	w.t.Helper()
+	w.command("millstream connect stop " + w.sink)
+	w.await(func() error {
+		if len(w.status().Tasks) > 0 {
+			return errors.New("the task has not stopped")
+		}
+		return nil
+	})
+	step()
+	w.command("millstream connect resume " + w.sink)
+}
+
 func (w *world) awaitNoWarning() {
 	w.t.Helper()
 	w.await(func() error {
@@ -112,12 +137,7 @@ func TestDroppedTableAfterOffsetsAreSet(t *testing.T) {
 	path := "/connectors/" + w.sink + "/offsets"
 	for sent := 3; sent <= records; sent += 3 { // one table at a time, so that the first has the oldest receipts
 		f.send(3, toTable)
-		w.await(func() error {
-			if offsets := w.mustCall("GET", path, nil); strings.Count(string(offsets), fmt.Sprintf(`"kafka_offset":%d}`, sent/3)) != 3 {
-				return fmt.Errorf("the offsets are %s", offsets)
-			}
-			return nil
-		})
+		w.awaitOffsets(sent / 3)
 	}
 	w.command("millstream connect stop " + w.sink)
 	w.mustCall("PATCH", path, json.RawMessage(w.mustCall("GET", path, nil)))
@@ -170,36 +190,59 @@ func TestDroppedTableAfterToolSetsOffsets(t *testing.T) {
 	f := w.feed("routed", nil)
 	w.putSink(settings{"topics": f.topic, "iceberg.tables.route-field": "to", "iceberg.tables.dynamic-enabled": "true"})
 	admin, group, ends := kadm.NewClient(w.client()), "connect-"+w.sink, kadm.Offsets{}
-	awaitEnd := func() {
-		w.await(func() error {
-			if offsets := w.mustCall("GET", "/connectors/"+w.sink+"/offsets", nil); strings.Count(string(offsets), `"kafka_offset":2}`) != 3 {
-				return fmt.Errorf("the offsets are %s", offsets)
-			}
-			return nil
-		})
-	}
 	f.send(6, func(id int) ([]byte, row) { return fmt.Appendf(nil, `{"to":"t%d"}`, id/3%2), row{} })
-	awaitEnd()
-	w.command("millstream connect stop " + w.sink)
-	w.command("millstream iceberg rm " + w.sink + ".t0 --yes")
+	w.awaitOffsets(2)
 	for p := range int32(3) {
 		ends.AddOffset(f.topic, p, 2, -1)
 	}
-	w.await(func() error { // a task that is stopping may commit once more
-		if err := admin.CommitAllOffsets(t.Context(), group, ends); err != nil || len(w.status().Tasks) == 0 {
-			return err
-		}
-		return fmt.Errorf("the task has not stopped")
+	w.whileStopped(func() {
+		w.command("millstream iceberg rm " + w.sink + ".t0 --yes")
+		w.await(func() error { return admin.CommitAllOffsets(t.Context(), group, ends) })
 	})
-	w.command("millstream connect resume " + w.sink)
 	w.awaitWarning("cannot find 1 of the tables")
-
-	w.command("millstream connect stop " + w.sink)
-	w.command("millstream iceberg rm " + w.sink + ".t1 --yes")
-	w.command("millstream connect offsets " + w.sink + " --reset --yes")
-	w.command("millstream connect resume " + w.sink)
-	awaitEnd()
+	w.whileStopped(func() {
+		w.command("millstream iceberg rm " + w.sink + ".t1 --yes")
+		w.command("millstream connect offsets " + w.sink + " --reset --yes")
+	})
+	w.awaitOffsets(2)
 	w.awaitNoWarning()
+}
+
+// Goal: records that are deleted before the sink reads them are a warning until the user accepts it. Those before its start are none.
+func TestTrimPassesSink(t *testing.T) {
+	t.Parallel()
+	const words = "before the sink read them"
+	w := newWorld(t, inFolder, 1)
+	f, path := w.feed("trimmed", nil), "/connectors/"+w.sink+"/offsets"
+	plain := func(id int) ([]byte, row) { return fmt.Appendf(nil, `{"id":%d}`, id), row{} }
+	sendAndTrim := func() {
+		f.send(3, plain)
+		ends := kadm.Offsets{}
+		for p := range int32(3) {
+			ends.AddOffset(f.topic, p, int64(len(f.want)/3), -1)
+		}
+		if deleted, err := kadm.NewClient(f.client).DeleteRecords(t.Context(), ends); err != nil || deleted.Error() != nil {
+			t.Fatal(err, deleted.Error())
+		}
+	}
+	sendAndTrim()
+	w.putSink(settings{"topics": f.topic})
+	f.send(3, plain)
+	w.awaitOffsets(2)
+	w.awaitNoWarning()
+
+	w.whileStopped(sendAndTrim)
+	w.awaitWarning(words)
+	w.whileStopped(func() { f.send(3, plain) })
+	w.awaitOffsets(4)
+	w.awaitWarning(words)
+
+	w.whileStopped(func() { w.mustCall("PATCH", path, json.RawMessage(w.mustCall("GET", path, nil))) })
+	f.send(3, plain)
+	w.awaitOffsets(5)
+	if warnings := w.task().Warnings; len(warnings) > 0 {
+		t.Errorf("warnings: %q", warnings)
+	}
 }
 
 // Goal: a column that changes between bytes and text that looks like base64 ends with PostgreSQL's values, and without a second column.

@@ -23,7 +23,12 @@ var _ = addRow(row{
 	name: "appended", title: "Appended Iceberg tables", group: connectors,
 	passesFields: true, redelivers: true, needsStore: true, isLater: true,
 	new: func(p *place) feature { return newIcebergTable(p) },
-	reactions: append(tableReactions(), missedInput, sinkInputRecreated, reaction{
+	reactions: append(tableReactions(), sinkInputRecreated, reaction{
+		to: missedInput.to, says: missedInput.says, also: `deleted records of topic .* before the sink read them`, counts: missedInput.counts,
+		loses: true, lasts: true,
+		effect: "They go on without those records, and their connector warns of that. Raise the retention.",
+		remedy: "To accept it, stop the connector and set its offsets unchanged.",
+	}, reaction{
 		to: at("reset"), says: `has records twice`, fix: fixOf(icebergTable.rebuildAsPrinted),
 		effect: "They have the records twice, and their connector warns of that.",
 		remedy: "Build the table again with the warning's commands, or dismiss the warning.",

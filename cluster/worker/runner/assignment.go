@@ -37,8 +37,9 @@ type part struct {
 	rows    RowReader           // as of the last fetch that brought records
 	lineage
 
-	atStart  bool // the plugin was opened at the start of the log
-	withheld withheld
+	atStart     bool // the plugin was opened at the start of the log
+	hasReceipts bool // the plugin is a history.ReceiptKeeper
+	withheld    withheld
 
 	hasForked bool // the log has left the history of the offset with which the plugin was opened
 
@@ -332,7 +333,7 @@ func (f *fetcher) rejected(p *part, a broker.FetchedPartition) error {
 			p.done = a.LogStart
 		}
 		p.next = a.LogStart
-		p.miss(a.LogStart)
+		p.overtake(a.LogStart)
 		return nil
 	}
 	if p.failing.IsZero() {

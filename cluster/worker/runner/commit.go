@@ -54,16 +54,17 @@ type note struct {
 
 // Release 0.3.0 reads noteForm, and ignores what follows.
 const (
-	noteForm    = "connect epoch=%d topic=%s reading=%x offset=%d"
-	lineageForm = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
-	boundForm   = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
-	growthForm  = " partitions=%d reordered=%d"
-	expiryForm  = " began=%d cleaned=%d expired=%d stale=%t returned=%t empty=%t start=%d"
-	dayFirstKey = " dayfirst="
-	filteredKey = " filtered=true"
-	missedKey   = " missed="
-	receiptKey  = " receipt="
-	incidentKey = " incidents="
+	noteForm     = "connect epoch=%d topic=%s reading=%x offset=%d"
+	lineageForm  = " leader=%d cluster=%x forked=%d inferred=%t fetched=%d"
+	boundForm    = " sent=%d scope=%d exceeded=%d in=%d assumed=%d doubted=%d"
+	growthForm   = " partitions=%d reordered=%d"
+	expiryForm   = " began=%d cleaned=%d expired=%d stale=%t returned=%t empty=%t start=%d"
+	dayFirstKey  = " dayfirst="
+	filteredKey  = " filtered=true"
+	overtakenKey = " overtaken=true"
+	missedKey    = " missed="
+	receiptKey   = " receipt="
+	incidentKey  = " incidents="
 )
 
 func (n note) String() string {
@@ -86,6 +87,9 @@ func (n note) String() string {
 	if n.filtered {
 		optional += filteredKey
 	}
+	if n.overtaken {
+		optional += overtakenKey
+	}
 	if n.receipt != "" {
 		optional += receiptKey + n.receipt
 	}
@@ -100,7 +104,7 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 	if text, branch := history.Split(o.Metadata); err == nil && strings.Contains(text, " leader=") {
 		n.branch = branch
 		n.drops = task.ReadDrops(text)
-		n.filtered = strings.Contains(text, filteredKey)
+		n.filtered, n.overtaken = strings.Contains(text, filteredKey), strings.Contains(text, overtakenKey)
 		_, n.incidents, _ = strings.Cut(text, incidentKey)
 		_, n.receipt, _ = strings.Cut(text, receiptKey)
 		n.receipt, _, _ = strings.Cut(n.receipt, " ")
@@ -239,7 +243,7 @@ func (k *sink) publishReadings(ctx context.Context) error {
 	if keeper, ok := b.(history.ReceiptKeeper); ok {
 		k.receipts = map[connect.Partition]string{}
 		for _, p := range k.parts {
-			k.receipts[p.name()] = p.receipt
+			k.receipts[p.name()], p.hasReceipts = p.receipt, true
 		}
 		keeper.Receipts(k.receipts)
 	}

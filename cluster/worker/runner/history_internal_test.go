@@ -210,7 +210,7 @@ func TestStoredHistory(t *testing.T) {
 	bound := sentBound{12, boundExact, 13, 14, 16, 15}
 	branch := history.Branch{ID: "c", Parent: "b", Start: 5}
 	want := note{1, "a", 15, 7, lineage{
-		2002, 16, 9, true, branch, 11, bound, growthNote{}, tombstoneNote{}, 0, "e30", "", 0, task.Drops{}, false,
+		2002, 16, 9, true, branch, 11, bound, growthNote{}, tombstoneNote{}, 0, "e30", "", 0, false, task.Drops{}, false,
 	}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
@@ -365,6 +365,18 @@ func TestAcceptedReceipt(t *testing.T) {
 		if err := p.locate(logWithEpochs(0, 2, 0), "c", time.Now()); err != nil || p.receipt != want {
 			t.Errorf("at %d: %q, %v", offset, p.receipt, err)
 		}
+	}
+}
+
+// Goal: the notes of a filtered change and of deleted records keep their meaning. Method: the sample of their first format.
+func TestStoredOvertakenNote(t *testing.T) {
+	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-overtaken-1.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	metadata := strings.TrimSpace(string(sample))
+	if n, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: metadata}); !ours || !n.overtaken || !n.filtered || n.String() != metadata {
+		t.Error(n)
 	}
 }
 

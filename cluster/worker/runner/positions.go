@@ -141,7 +141,7 @@ func (k *sink) addLineages(ctx context.Context, set []broker.CommitOffset) error
 			}
 		}
 		if n, _ := p.lastNote(); n.leaderEpoch > 0 {
-			n.missed, n.lacksDeletes, n.hasReturned, n.filtered, n.growthNote = 0, false, false, false, growthNote{} // as in lineageNote
+			n.accept()
 			set[i].Metadata = note{topic: n.topic, offset: -1, lineage: n.lineage}.String()
 		}
 		return nil

@@ -9,6 +9,8 @@ package runner
 //   - the user sets the partition's offset; see lineageNote.
 //
 // If a new sink finds partition 1 starting at 40, a truncation with the ends "70,55" covers that. One with "30,25" does not.
+//
+// A history.ReceiptKeeper's target must have every record of any topic. So it warns of any that are deleted once it has begun.
 
 import (
 	"cmp"
@@ -56,6 +58,12 @@ func (p *part) miss(start record.Offset) {
 	if c := &p.topic.Config; !c.Compact || c.Stream == nil {
 		p.missed = start
 	}
+}
+
+// overtake is miss for the records that a fetch has asked for.
+func (p *part) overtake(start record.Offset) {
+	p.miss(start)
+	p.overtaken = p.overtaken || p.hasReceipts && p.missed == start
 }
 
 // missBeforeCopy is for a sink that has waited at offset 0 for a mirror's first copy. Like a sink that begins later, it lacks what the
@@ -117,7 +125,7 @@ func (k *sink) checkGap(ctx context.Context, g *gappedTopic, t *placement.Topic,
 	err := k.searchTruncations(ctx, g, t)
 	for _, p := range parts {
 		if p.number < len(g.covered) && p.missed <= g.covered[p.number] {
-			p.missed = 0
+			p.missed, p.overtaken = 0, false
 		}
 	}
 	return err
@@ -179,21 +187,26 @@ func (k *sink) operationOf(f *fetched) (_ string, decoded bool) {
 }
 
 func (k *sink) gapWarnings() (all []string) {
-	warned := map[string]bool{}
+	remedies := map[string]string{}
 	for _, p := range k.parts {
 		topic := p.topic.Name
-		if g := k.gaps[topic]; p.missed > 0 && g != nil && g.Captured && !warned[topic] {
-			warned[topic] = true
-			all = append(all, fmt.Sprintf("retention or a trim has deleted records of topic %s before the sink read them, so the target may "+
-				"lack rows or keep deleted ones: set retention.ms=-1 there, %s", topic, g.remedy()))
+		if g := k.gaps[topic]; p.missed > 0 && g != nil && g.Captured {
+			remedies[topic] = "set retention.ms=-1 there, " + g.remedy()
+		} else if p.overtaken && remedies[topic] == "" {
+			remedies[topic] = "raise the topic's retention, and send those records again if you have them. Then " + acceptSteps
 		}
+	}
+	for topic, remedy := range remedies {
+		all = append(all, fmt.Sprintf("retention or a trim has deleted records of topic %s before the sink read them, so the target may "+
+			"lack rows or keep deleted ones: %s", topic, remedy))
 	}
 	slices.Sort(all)
 	return all
 }
 
+const acceptSteps = "stop the sink, and set its offsets of the topic unchanged, which accepts the target as it is"
+
 func (g *gappedTopic) remedy() string {
-	const accept = "stop the sink, and set its offsets of the topic unchanged, which accepts the target as it is"
 	snapshot := "have its source take a snapshot of each table in the topic"
 	switch {
 	case g.Polled:
@@ -204,7 +217,8 @@ func (g *gappedTopic) remedy() string {
 		snapshot += ", the first one with a truncation"
 	}
 	if g.KeepsRows {
-		return "empty the target, and " + snapshot + ". Then " + accept
+		return "empty the target, and " + snapshot + ". Then " + acceptSteps
 	}
-	return "and " + snapshot + "; the truncation ends this warning. If the source writes none, empty the target before the snapshot, " + accept
+	return "and " + snapshot + "; the truncation ends this warning. If the source writes none, empty the target before the snapshot, " +
+		acceptSteps
 }

@@ -52,6 +52,7 @@ type lineage struct {
 	incidents  string        // see keepIncident
 	receipt    string        // see history.ReceiptKeeper
 	missed     record.Offset // earlier records were deleted before the sink read them; see checkGaps
+	overtaken  bool          // that happened after it had begun, and its target must have every record; see overtake
 	drops      task.Drops    // before the offset, without a cause; see keepDrops
 	filtered   bool          // a transform has dropped an update or a deletion; see noteFiltered
 }
@@ -162,9 +163,14 @@ func (k *sink) copyLineages(ctx context.Context) error {
 // accepts the records that the sink has missed.
 func (p *part) lineageNote() note {
 	n := note{topic: p.topic.ID.String(), offset: -1, lineage: p.lineage}
-	n.missed, n.lacksDeletes, n.hasReturned, n.growthNote, n.receipt = 0, false, false, growthNote{}, ""
-	n.filtered = false
+	n.accept()
+	n.receipt = ""
 	return n
+}
+
+// accept ends the warnings that a user accepts by setting the offset.
+func (l *lineage) accept() {
+	l.missed, l.overtaken, l.lacksDeletes, l.hasReturned, l.filtered, l.growthNote = 0, false, false, false, false, growthNote{}
 }
 
 // followIdle learns the leader epochs that no batch shows. Many elections without a record would otherwise look like a fork.
