@@ -112,6 +112,9 @@ func (s *sink) beginNameless() {
 			n.strikeOut(r.name())
 		}
 	}
+	for name := range s.targets { // opening a table renews its receipts, which may have displaced those of another
+		n.strikeOut(name)
+	}
 	s.nameless = n
 }
 

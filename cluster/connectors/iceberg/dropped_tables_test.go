@@ -71,6 +71,22 @@ func TestDroppedTableOutlastsItsReceipt(t *testing.T) {
 	}
 }
 
+// Goal: a dropped table is not counted beside its name, also if the tables of another partition displace its receipt at the start.
+func TestDroppedTableWarnsOnce(t *testing.T) {
+	for range 10 { // the order of the partitions is random
+		w, router := newWorld(t), exprRouter("value.to")
+		a := w.start(router...)
+		for i := range 15 {
+			a.deliver(w.routedRow(1, 0, fmt.Sprint("t", i)))
+		}
+		for i := range 15 {
+			a.deliver(w.routedRow(0, 0, fmt.Sprint("t", 14-i)))
+		}
+		delete(w.tables, tableNamed("t1"))
+		a.restart(router...).expectWarning("was dropped")
+	}
+}
+
 // Goal: the IDs of nameless tables accept them, also if the roster has shortened its hashes, and the advice ends the warning too.
 func TestNamelessTablesAreAcceptedOrBuiltAgain(t *testing.T) {
 	w, router := newWorld(t), exprRouter("value.to")

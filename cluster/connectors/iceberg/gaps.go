@@ -199,13 +199,16 @@ func (t *target) gapSubject(from *topic) string {
 // sharedGaps returns the subjects of a table's shared warnings that the user has yet to accept.
 func (t *target) sharedGaps() (subjects []string) {
 	for subject := range t.Ledger.Warnings {
-		if t.lost == nil && strings.HasPrefix(subject, subjectSharedGap) {
-			if _, isShown := t.sink.warningID(subject); isShown {
-				subjects = append(subjects, subject)
-			}
+		if t.lost == nil && t.sink.isSharedAndShown(subject) {
+			subjects = append(subjects, subject)
 		}
 	}
 	return subjects
+}
+
+func (s *sink) isSharedAndShown(subject string) bool {
+	_, isShown := s.warningID(subject)
+	return isShown && strings.HasPrefix(subject, subjectSharedGap)
 }
 
 // sharedGapWarnings has one warning for each change of the settings.

@@ -204,16 +204,20 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) (isOwn bool
 	return isOwn, err
 }
 
-// isNotable reports whether a table has records of the task's topics, and either warnings, or keyed rows of another reading.
+// isNotable reports whether a table has records of the task's topics, and either warnings, or another reading that may cause one.
 func (s *sink) isNotable(ledger table.Ledger) bool {
 	hasWarnings := false
-	for subject := range ledger.Warnings {
-		_, isShown := s.warningID(subject) // an accepted one that is shared would open every table
-		hasWarnings = hasWarnings || isShown || !strings.HasPrefix(subject, subjectSharedGap)
+	for subject := range ledger.Warnings { // an accepted one that is shared would open every table
+		hasWarnings = hasWarnings || !strings.HasPrefix(subject, subjectSharedGap) || s.isSharedAndShown(subject)
 	}
 	for key, stored := range ledger.Offsets {
 		name, _, _ := strings.Cut(key, "/")
-		if now := s.topics[name]; now != nil && (hasWarnings || ledger.Upsert && (stored.Former > 0 || now.ID != stored.TopicID)) {
+		now := s.topics[name]
+		if now == nil {
+			continue
+		}
+		if isRecreated := now.ID != stored.TopicID; hasWarnings || ledger.Upsert && (stored.Former > 0 || isRecreated) ||
+			isRecreated && s.hasMissedStart(now) {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package iceberg
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -102,7 +103,9 @@ func TestEditIsUndone(t *testing.T) {
 	m.CurrentSnapshotID = own
 	w.keep(orders, &m)
 	a.wait(1)
-	a.expectWarning("")
+	if a.expectWarning(""); strings.Contains(w.tables[orders].Properties["millstream.review"], "edited") {
+		t.Error("the review still has the edit")
+	}
 	a.deliver(w.routedRow(0, 2, "orders"))
 	a.restart().expectWarning("")
 }

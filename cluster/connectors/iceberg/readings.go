@@ -5,7 +5,8 @@ package iceberg
 //
 //	the reading is new, because    the table warns
 //	a user has set the offsets     at the first record that it gets again; at once if they are beyond its own; see gaps.go
-//	the topic was created again    at once, if it is upserted: nothing will delete the rows of the former topic
+//	the topic was created again    at once, if it is upserted, since nothing will delete the rows of the former topic; or if the
+//	                               new topic's first records are gone
 //
 // If compaction or retention has left no record to get again, the task warns of lost tombstones; see FormerEnd. The table
 // keeps that offset also after it has passed it, since the task may end before it has stored its warning.
@@ -92,12 +93,24 @@ func (t *target) dropFormerTopics() {
 	for key, stored := range t.Ledger.Offsets {
 		name, _, _ := strings.Cut(key, "/")
 		if now := t.sink.topics[name]; now != nil && now.ID != stored.TopicID {
+			if t.sink.hasMissedStart(now) {
+				t.Ledger.Warn(subjectSharedGap+"start "+now.ID, fmt.Sprintf("may lack rows: its topic was created again, and retention or a trim "+
+					"has deleted records of topic %s before the sink read them", name))
+			}
 			if delete(t.Ledger.Offsets, key); t.Ledger.Upsert && !t.IsEmpty() {
 				t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again: "+
 					"if they should go, %s", name, rebuildWords))
 			}
 		}
 	}
+}
+
+// hasMissedStart reports whether the sink has begun a topic at its start, but after its first records.
+func (s *sink) hasMissedStart(from *topic) bool {
+	return slices.ContainsFunc(from.partitions, func(p connect.Partition) bool {
+		start := s.passages[p].start
+		return start.Offset > 0 && !start.IsLate
+	})
 }
 
 // Starts implements history.LateStarter.

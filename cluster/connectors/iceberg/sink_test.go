@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -147,6 +148,24 @@ func TestRecreatedTopic(t *testing.T) {
 	a.expectWarning("rows of a former topic orders")
 	a.deliver(w.change("t", "", "", ""))
 	w.start().expectWarning("")
+}
+
+// Goal: an appended table, also an idle one, warns if the first records of a recreated topic are gone before the sink reads it.
+func TestRecreatedTopicHasLostItsStart(t *testing.T) {
+	for start, want := range map[record.Offset]string{0: "", 40: "before the sink read them"} {
+		for _, settings := range [][]string{nil, exprRouter("value.to")} {
+			w := newWorld(t)
+			a := w.start(settings...)
+			a.deliver(w.routedRow(0, 1, "orders"))
+			clear(w.receipts)
+			w.info.ID, w.reading, w.offsets[0] = "new", "b", start
+			w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: start}
+			a = a.restart(settings...)
+			a.expectWarning(want)
+			a.deliver(w.routedRow(0, 2, "orders"))
+			a.restart(settings...).expectWarning(want)
+		}
+	}
 }
 
 // Goal: truncations follow sql-sink, and one for a new key needs no setting.

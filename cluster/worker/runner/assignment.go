@@ -37,9 +37,8 @@ type part struct {
 	rows    RowReader           // as of the last fetch that brought records
 	lineage
 
-	atStart     bool // the plugin was opened at the start of the log
-	hasReceipts bool // the plugin is a history.ReceiptKeeper
-	withheld    withheld
+	atStart  bool // the plugin was opened at the start of the log
+	withheld withheld
 
 	hasForked bool // the log has left the history of the offset with which the plugin was opened
 

@@ -243,7 +243,7 @@ func (k *sink) publishReadings(ctx context.Context) error {
 	if keeper, ok := b.(history.ReceiptKeeper); ok {
 		k.receipts = map[connect.Partition]string{}
 		for _, p := range k.parts {
-			k.receipts[p.name()], p.hasReceipts = p.receipt, true
+			k.receipts[p.name()] = p.receipt
 		}
 		keeper.Receipts(k.receipts)
 	}

@@ -380,6 +380,23 @@ func TestStoredOvertakenNote(t *testing.T) {
 	}
 }
 
+// Goal: a sink that goes back to a fork notes the records after it that are gone, and one with receipts keeps warning of them.
+func TestRecordsAfterForkAreGone(t *testing.T) {
+	topic := &placement.Topic{Name: "t", ID: record.TopicID{1}}
+	for _, c := range []struct {
+		start, missed record.Offset
+		receipt       string
+		overtaken     bool
+	}{{20, 0, "r", false}, {50, 50, "r", true}, {50, 50, "", false}} {
+		n := note{1, topic.ID.String(), 1, 60, lineage{leaderEpoch: 2, receipt: c.receipt}}
+		p, l := part{topic: topic, stored: broker.CommitOffset{Offset: 60, Metadata: n.String()}}, logWithEpochs(0, 2, 0, 1002, 30)
+		l.Start = c.start
+		if err := p.locate(l, "", time.Now()); err != nil || p.missed != c.missed || p.overtaken != c.overtaken {
+			t.Errorf("%+v: missed %d, overtaken %v, %v", c, p.missed, p.overtaken, err)
+		}
+	}
+}
+
 // Goal: the copy of a receipt serves after a tool has set the offset, but neither after a reset nor for another topic of that name.
 func TestCopiedReceipt(t *testing.T) {
 	topic := &placement.Topic{Name: "t", ID: record.TopicID{1}}

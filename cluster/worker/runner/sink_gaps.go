@@ -60,10 +60,10 @@ func (p *part) miss(start record.Offset) {
 	}
 }
 
-// overtake is miss for the records that a fetch has asked for.
+// overtake is miss for records that the sink was going to read. Only a history.ReceiptKeeper that has begun has a receipt.
 func (p *part) overtake(start record.Offset) {
 	p.miss(start)
-	p.overtaken = p.overtaken || p.hasReceipts && p.missed == start
+	p.overtaken = p.overtaken || p.receipt != "" && p.missed == start
 }
 
 // missBeforeCopy is for a sink that has waited at offset 0 for a mirror's first copy. Like a sink that begins later, it lacks what the

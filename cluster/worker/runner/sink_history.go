@@ -95,6 +95,10 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 	if forked {
 		p.forkAt(fork, now)
 		p.cleaned, p.expired = 0, min(p.expired, fork) // the new history has its own compactions
+		// The new history's first records may be gone. A log whose epochs have expired gives its start for any earlier fork.
+		if mayBeGone := fork < l.Start || fork == l.Start && fork > 0 && p.receipt != ""; mayBeGone && p.next >= l.Start {
+			p.overtake(l.Start)
+		}
 		p.next = min(p.next, max(fork, l.Start))
 	} else if n.leaderEpoch == 0 {
 		err = p.inferLineage(l, clusterID, ours, now)

@@ -83,7 +83,7 @@ func mayChangeRows(s iceberg.Snapshot) bool {
 // storeReview returns the table with its review, which may be base.
 func storeReview(ctx context.Context, catalog iceberg.Catalog, base *iceberg.Table) (*iceberg.Table, error) {
 	last, current := StoredLedger(base.Metadata).Snapshot, base.CurrentSnapshotID
-	if isCovered := last == 0 || current == last || current == storedReview(base.Metadata, last).UpTo; isCovered {
+	if isCovered := last == 0 || current == storedReview(base.Metadata, last).UpTo; isCovered {
 		return base, nil
 	}
 	text, _ := json.Marshal(reviewOf(base.Metadata, last)) // these types cannot fail
@@ -106,7 +106,7 @@ func (t *Table) StoreReview(ctx context.Context) error {
 	return nil
 }
 
-// warnOfOthers sets the warnings about what other programs have done since the sink's last commit. A rollback ends them.
+// warnOfOthers sets the warnings about what other programs have done since the sink's last commit, and ends those that no longer hold.
 func (l *Ledger) warnOfOthers(m *iceberg.Metadata) {
 	stored := StoredLedger(m)
 	warnIf := func(isDue bool, subject, text string) {
@@ -121,7 +121,7 @@ func (l *Ledger) warnOfOthers(m *iceberg.Metadata) {
 		"Accepting that covers later edits too; if it was a mistake, build it again")
 	warnIf(r.HasUnseen, subjectUnseen, "has had snapshots of another program that expired before the sink saw them. Unless they were "+
 		"compactions, it may differ from its topics. Let snapshots expire only when they are some hours old")
-	hasLostColumn := columnsOf(m.Schema().Fields, stored.Columns.LastID) != stored.Columns
+	hasLostColumn := stored.Columns != (Columns{}) && columnsOf(m.Schema().Fields, stored.Columns.LastID) != stored.Columns
 	warnIf(hasLostColumn, subjectColumns, "has had a column dropped or renamed by another program, so earlier rows may lack "+
 		"values under that name. Accepting that covers later changes too; if it was a mistake, build it again")
 }
