@@ -230,8 +230,9 @@ func (s *sink) sharedGapWarnings() (all []string) {
 			others = fmt.Sprintf(" The same holds for %d more: %.800s.", len(names), strings.Join(names, ", "))
 		}
 		id, _ := s.warningID(subject)
-		all = append(all, fmt.Sprintf("table %q %s.%s To accept that for all tables, also later ones, add %s to %s. %s",
-			first.Name, first.Ledger.Warnings[subject], others, id, keyDismissed, first.rebuildAdvice()))
+		text := first.Ledger.Warnings[subject]
+		all = append(all, fmt.Sprintf("table %q %s.%s To accept that for all tables, also later ones, add %s to %s%s",
+			first.Name, text, others, id, keyDismissed, first.adviceFor(text)))
 	}
 	return all
 }

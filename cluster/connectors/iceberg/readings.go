@@ -95,7 +95,7 @@ func (t *target) dropFormerTopics() {
 		if now := t.sink.topics[name]; now != nil && now.ID != stored.TopicID {
 			if t.sink.hasMissedStart(now) {
 				t.Ledger.Warn(subjectSharedGap+"start "+now.ID, fmt.Sprintf("may lack rows: its topic was created again, and retention or a trim "+
-					"has deleted records of topic %s before the sink read them", name))
+					"may have deleted records of topic %s before the sink read them. Send those again if you have them", name))
 			}
 			if delete(t.Ledger.Offsets, key); t.Ledger.Upsert && !t.IsEmpty() {
 				t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again: "+

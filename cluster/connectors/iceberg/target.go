@@ -320,6 +320,14 @@ func (t *target) lostID() (id string, isShown bool) {
 	return t.sink.warningID(fmt.Sprint(t.Name, t.lost.Why, stamp, t.RolledBackTo))
 }
 
+// adviceFor returns what follows a stored warning.
+func (t *target) adviceFor(warning string) string {
+	if !strings.Contains(warning, rebuildWords) {
+		return ""
+	}
+	return ". " + t.rebuildAdvice()
+}
+
 func (t *target) warnings() (all []string) {
 	if t.lost != nil {
 		if id, isShown := t.lostID(); isShown {
@@ -334,12 +342,8 @@ func (t *target) warnings() (all []string) {
 	}
 	for subject, text := range t.Ledger.Warnings {
 		if id, isShown := t.sink.warningID(t.Metadata().UUID + subject); isShown && !strings.HasPrefix(subject, subjectSharedGap) {
-			text = fmt.Sprintf("table %q %s. The warning ends when the table is %s; to accept it, add %s to %s",
-				t.Name, text, end, id, keyDismissed)
-			if strings.Contains(text, rebuildWords) {
-				text += ". " + t.rebuildAdvice()
-			}
-			all = append(all, text)
+			all = append(all, fmt.Sprintf("table %q %s. The warning ends when the table is %s; to accept it, add %s to %s%s",
+				t.Name, text, end, id, keyDismissed, t.adviceFor(text)))
 		}
 	}
 	all = append(all, t.formerTopicWarnings()...)

@@ -387,13 +387,19 @@ func TestRecordsAfterForkAreGone(t *testing.T) {
 		start, missed record.Offset
 		receipt       string
 		overtaken     bool
-	}{{20, 0, "r", false}, {50, 50, "r", true}, {50, 50, "", false}} {
+	}{{20, 0, "r", false}, {30, 30, "r", true}, {30, 0, "", false}, {50, 50, "r", true}, {50, 50, "", false}} {
 		n := note{1, topic.ID.String(), 1, 60, lineage{leaderEpoch: 2, receipt: c.receipt}}
 		p, l := part{topic: topic, stored: broker.CommitOffset{Offset: 60, Metadata: n.String()}}, logWithEpochs(0, 2, 0, 1002, 30)
 		l.Start = c.start
 		if err := p.locate(l, "", time.Now()); err != nil || p.missed != c.missed || p.overtaken != c.overtaken {
 			t.Errorf("%+v: missed %d, overtaken %v, %v", c, p.missed, p.overtaken, err)
 		}
+	}
+	n, drained := note{1, topic.ID.String(), 1, 60, lineage{leaderEpoch: 2, receipt: "r"}}, logWithEpochs(0, 2, 0, 1002, 60)
+	drained.Start, drained.End = 60, 60
+	p := part{topic: topic, stored: broker.CommitOffset{Offset: 60, Metadata: n.String()}}
+	if err := p.locate(drained, "", time.Now()); err != nil || !p.hasForked || p.overtaken {
+		t.Errorf("in a drained log: forked %v, overtaken %v, %v", p.hasForked, p.overtaken, err)
 	}
 }
 

@@ -60,7 +60,7 @@ func (p *part) miss(start record.Offset) {
 	}
 }
 
-// overtake is miss for records that the sink was going to read. Only a history.ReceiptKeeper that has begun has a receipt.
+// overtake is miss for records that the sink was going to read. A receipt shows that a history.ReceiptKeeper has begun.
 func (p *part) overtake(start record.Offset) {
 	p.miss(start)
 	p.overtaken = p.overtaken || p.receipt != "" && p.missed == start

@@ -120,7 +120,7 @@ func (l *Ledger) warnOfOthers(m *iceberg.Metadata) {
 	warnIf(r.IsEdited, subjectEdited, "has had rows added, changed or deleted by another program, so it may differ from its topics. "+
 		"Accepting that covers later edits too; if it was a mistake, build it again")
 	warnIf(r.HasUnseen, subjectUnseen, "has had snapshots of another program that expired before the sink saw them. Unless they were "+
-		"compactions, it may differ from its topics. Let snapshots expire only when they are some hours old")
+		"compactions, it may differ from its topics: build it again. Let snapshots expire only when they are some hours old")
 	hasLostColumn := stored.Columns != (Columns{}) && columnsOf(m.Schema().Fields, stored.Columns.LastID) != stored.Columns
 	warnIf(hasLostColumn, subjectColumns, "has had a column dropped or renamed by another program, so earlier rows may lack "+
 		"values under that name. Accepting that covers later changes too; if it was a mistake, build it again")
