@@ -71,6 +71,7 @@ func TestUnseenSnapshotsAreAccepted(t *testing.T) {
 		w.expireAll(name)
 	}
 	a = a.restart(router...)
+	a.expectWarning("To build it again")
 	a = a.restart(a.accepting(router, false)...)
 	if a.expectWarning(""); len(a.targets) == len(w.tables) {
 		t.Error("all tables are open")

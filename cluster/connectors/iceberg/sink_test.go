@@ -161,7 +161,9 @@ func TestRecreatedTopicHasLostItsStart(t *testing.T) {
 			w.info.ID, w.reading, w.offsets[0] = "new", "b", start
 			w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: start}
 			a = a.restart(settings...)
-			a.expectWarning(want)
+			if a.expectWarning(want); strings.Contains(fmt.Sprint(a.Warnings()), "To build it again") {
+				t.Error("the advice would lose the former topic's rows, and bring back none")
+			}
 			a.deliver(w.routedRow(0, 2, "orders"))
 			a.restart(settings...).expectWarning(want)
 		}

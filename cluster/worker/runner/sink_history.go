@@ -96,7 +96,7 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 		p.forkAt(fork, now)
 		p.cleaned, p.expired = 0, min(p.expired, fork) // the new history has its own compactions
 		// The new history's first records may be gone. A log whose epochs have expired gives its start for any earlier fork, but so
-		// does a quiet one that the sink has drained.
+		// does one that has expired after the sink read it all. In a topic with another ID, no fork lies before the offset.
 		isDrained := l.End == l.Start && p.next == l.Start
 		mayBeEarlier := fork == l.Start && fork > 0 && !isDrained && n.topic == p.topic.ID.String()
 		if (fork < l.Start || mayBeEarlier && p.receipt != "") && p.next >= l.Start {
