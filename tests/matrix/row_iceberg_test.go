@@ -26,8 +26,7 @@ var _ = addRow(row{
 	reactions: append(tableReactions(), sinkInputRecreated, reaction{
 		to: missedInput.to, says: missedInput.says, also: `deleted records of topic .* before the sink read them`, counts: missedInput.counts,
 		loses: true, lasts: true,
-		effect: "They go on without those records, and their connector warns of that. Raise the retention.",
-		remedy: "To accept it, stop the connector and set its offsets unchanged.",
+		effect: "They go on without those records, and their connector warns until you accept that. Raise the retention.",
 	}, reaction{
 		to: at("reset"), says: `has records twice`, fix: fixOf(icebergTable.rebuildAsPrinted),
 		effect: "They have the records twice, and their connector warns of that.",
