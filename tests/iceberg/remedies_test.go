@@ -208,7 +208,8 @@ func TestDroppedTableAfterToolSetsOffsets(t *testing.T) {
 	w.awaitNoWarning()
 }
 
-// Goal: records that are deleted before the sink reads them are a warning until the user accepts it. Those before its start are none.
+// Goal: records that are deleted before the sink reads them are a warning until the user accepts it, also if their topic is created
+// again. Those before its start are none.
 func TestTrimPassesSink(t *testing.T) {
 	t.Parallel()
 	const words = "before the sink read them"
@@ -243,6 +244,17 @@ func TestTrimPassesSink(t *testing.T) {
 	if warnings := w.task().Warnings; len(warnings) > 0 {
 		t.Errorf("warnings: %q", warnings)
 	}
+
+	w.whileStopped(sendAndTrim)
+	w.awaitWarning(words)
+	admin := kadm.NewClient(f.client)
+	if _, err := admin.DeleteTopic(t.Context(), f.topic); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := admin.CreateTopic(t.Context(), 3, -1, nil, f.topic); err != nil {
+		t.Fatal(err)
+	}
+	w.awaitWarning("may lack rows or keep deleted ones: retention or a trim")
 }
 
 // Goal: a column that changes between bytes and text that looks like base64 ends with PostgreSQL's values, and without a second column.

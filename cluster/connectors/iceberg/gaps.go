@@ -11,7 +11,7 @@ package iceberg
 // Moving the sink's offsets begins a new passage. A table that is accounted for only up to an earlier offset has a gap up to that start,
 // whether the user has skipped those records or other settings have led them elsewhere.
 //
-// The next commit stores the warning together with the present route. Until then, each task attempt finds the gap again.
+// The next tick stores the warning together with the present route, since the passage ends with the topic.
 
 import (
 	"cmp"
@@ -208,7 +208,7 @@ func (t *target) sharedGaps() (subjects []string) {
 
 func (s *sink) isSharedAndShown(subject string) bool {
 	_, isShown := s.warningID(subject)
-	return isShown && strings.HasPrefix(subject, subjectSharedGap)
+	return isShown && strings.HasPrefix(subject, subjectSharedGap) && !s.isShownByTask(subject)
 }
 
 // sharedGapWarnings has one warning for each change of the settings.

@@ -178,7 +178,7 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) (isOwn bool
 	}
 	loading, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	ledger, err := table.OwnLedger(loading, &s.env, name)
+	ledger, topics, err := table.OwnLedger(loading, &s.env, name)
 	_, isUnusable := errors.AsType[*table.Unusable](err)
 	switch isAbsent := errors.Is(err, iceberg.ErrNoTable) || errors.Is(err, iceberg.ErrForeign); {
 	case err == nil || isUnusable || isAbsent:
@@ -188,14 +188,14 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) (isOwn bool
 		return false, fmt.Errorf("table %q: %w", name, err)
 	}
 	s.addToRosters(name, ledger)
-	topics := topicsOf(ledger)
+	topics = append(topics, topicsOf(ledger)...)
 	isOwn = slices.ContainsFunc(topics, func(topic string) bool { return s.topics[topic] != nil })
-	wasDropped := topics == nil && s.hasSurelyFed(name)
+	wasDropped := len(topics) == 0 && s.hasSurelyFed(name)
 	// A table that is certainly left has a warning of its own, and cannot be built again.
 	isLeft := s.reach.whyLeft(name, topics, "") != ""
 	mayWarn := func() bool {
-		return isUnusable && isOwn || s.isNotable(ledger) || s.hasFormerTopics(name, ledger) || s.hasGap(name, &ledger) ||
-			s.hasGoneBack(name, ledger)
+		return isUnusable && isOwn || s.isNotable(ledger, topics) || s.hasFormerTopics(name, ledger, topics) ||
+			s.hasGap(name, &ledger) || s.hasGoneBack(name, ledger)
 	}
 	if !wasDropped && (isLeft || !mayWarn()) {
 		return isOwn, nil
@@ -204,11 +204,16 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) (isOwn bool
 	return isOwn, err
 }
 
-// isNotable reports whether a table has records of the task's topics, and either warnings, or another reading that may cause one.
-func (s *sink) isNotable(ledger table.Ledger) bool {
+// isNotable reports whether a table has records of the task's topics, and either warnings, or a reason to get one.
+func (s *sink) isNotable(ledger table.Ledger, topics []string) bool {
 	hasWarnings := false
 	for subject := range ledger.Warnings { // an accepted one that is shared would open every table
 		hasWarnings = hasWarnings || !strings.HasPrefix(subject, subjectSharedGap) || s.isSharedAndShown(subject)
+	}
+	for _, name := range topics {
+		if from := s.topics[name]; from != nil && (hasWarnings || from.lacksRecords) {
+			return true
+		}
 	}
 	for key, stored := range ledger.Offsets {
 		name, _, _ := strings.Cut(key, "/")
@@ -216,8 +221,8 @@ func (s *sink) isNotable(ledger table.Ledger) bool {
 		if now == nil {
 			continue
 		}
-		if isRecreated := now.ID != stored.TopicID; hasWarnings || ledger.Upsert && (stored.Former > 0 || isRecreated) ||
-			isRecreated && s.hasMissedStart(now) {
+		isRecreated := now.ID != stored.TopicID
+		if ledger.Upsert && (stored.Former > 0 || isRecreated) || isRecreated && s.hasMissedStart(now) {
 			return true
 		}
 	}
@@ -230,8 +235,7 @@ func (s *sink) isNotable(ledger table.Ledger) bool {
 }
 
 // hasFormerTopics reports whether a table that is still written has keyed rows of a topic that no longer leads to it.
-func (s *sink) hasFormerTopics(name iceberg.Name, ledger table.Ledger) bool {
-	topics := topicsOf(ledger)
+func (s *sink) hasFormerTopics(name iceberg.Name, ledger table.Ledger, topics []string) bool {
 	return ledger.Upsert && s.formerTopics(name, topics, &ledger) != nil && s.reach.whyLeft(name, topics, ledger.Routing) == ""
 }
 

@@ -33,7 +33,7 @@ func (t *target) offsetOf(at *progress) table.Offset {
 	}
 }
 
-// resume converts the stored offsets to the present readings. The next commit stores them together with their warnings.
+// resume converts the stored offsets to the present readings. A commit stores them together with their warnings.
 func (t *target) resume() {
 	isReset := false
 	for p, reading := range t.sink.readings {

@@ -112,6 +112,9 @@ func (p passage) appendTo(dst []byte) []byte {
 func (s *sink) beginReceipts() {
 	for p, text := range s.receipts {
 		text, isAccepted := history.CutAccepted(text)
+		if from := s.topics[p.Topic]; from != nil && isAccepted {
+			from.isAccepted = true
+		}
 		if head, roster := cutRoster(text); head == "" {
 			s.receipts[p] = joinRoster(receiptText(nil, passage{start: s.starts[p]}), roster)
 		} else if isAccepted {

@@ -72,11 +72,15 @@ type topic struct {
 	partitions []connect.Partition
 	routes     []route
 	isRerouted bool // the sink has passed or skipped records without one of those
+
+	lacksRecords bool // the task warns of deleted ones; see deleted_records.go
+	isAccepted   bool // a user has just set an offset unchanged, or a truncation has ended that warning
 }
 
 var (
 	_ connect.Holder        = (*sink)(nil)
 	_ connect.Skipper       = (*sink)(nil)
+	_ history.GapKeeper     = (*sink)(nil)
 	_ history.LateStarter   = (*sink)(nil)
 	_ history.ReceiptKeeper = (*sink)(nil)
 	_ history.RowKeeper     = (*sink)(nil)
@@ -109,14 +113,14 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	s.interval, s.keyReading, s.topics = c.Duration(keyInterval), keyReading(c), map[string]*topic{}
 	s.targets, s.routes = map[iceberg.Name]*target{}, map[string][]*target{}
-	s.beginReceipts()
-	s.seen, s.routed = map[connect.Partition]*arrival{}, s.routedTopics()
 	for _, p := range parts {
 		if s.topics[p.Topic] == nil {
 			info, _ := s.task.Topic(p.Topic)
 			s.topics[p.Topic] = &topic{TopicInfo: info, name: p.Topic}
 		}
 	}
+	s.beginReceipts()
+	s.seen, s.routed = map[connect.Partition]*arrival{}, s.routedTopics()
 	s.reach = newReach(c, s.router)
 	s.reach.follow(s.services.Inputs(s.task.Count))
 	s.beginRoutes(parts)

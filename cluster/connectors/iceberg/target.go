@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +30,7 @@ type target struct {
 	newestMs int64
 
 	hasGoneBack bool // its receipts must stay until a commit has stored that warning
+	mustStore   bool // the next tick commits the Ledger, also without a row, since the evidence for a warning may end before one comes
 	wasDropped  bool // a roster has it, and it had no rows when it was opened
 
 	decided   bool // the Ledger has its mode
@@ -76,6 +78,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 		t.Table = &table.Table{Name: name}
 		return nil, t.failure(err)
 	}
+	known := maps.Clone(t.Ledger.Warnings)
 	if t.lost == nil {
 		t.lost = t.checkHistory()
 	}
@@ -92,6 +95,8 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	t.wasDropped = t.isUnwritten() && s.hasSurelyFed(name)
 	t.resume()
 	t.checkRoutes()
+	t.noteAllDeletions()
+	t.mustStore = !maps.Equal(known, t.Ledger.Warnings)
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
 		t.rest()
 	}
@@ -187,6 +192,9 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 
 // hold notes a partition's first record since the last commit.
 func (t *target) hold(at *progress, first record.Offset) {
+	if t.Ledger.Snapshot == 0 {
+		t.noteAllDeletions()
+	}
 	at.isHeld, at.first = true, first
 	t.Ledger.Emptied = slices.DeleteFunc(t.Ledger.Emptied, func(name string) bool { return name == at.topic.name })
 	if !slices.Contains(t.topics, at.topic.name) {
@@ -214,13 +222,16 @@ func (t *target) rest() {
 // tick commits or maintains the table if that is due.
 func (t *target) tick(ctx context.Context) error {
 	switch {
-	case t.lost != nil || t.sink.task.Now().Before(t.dueAt):
+	case t.lost != nil || !t.mustStore && t.sink.task.Now().Before(t.dueAt):
 		return nil
 	case t.IsDirty():
 		return t.commit(ctx)
 	}
 	err := t.Refresh(ctx)
-	if err == nil {
+	if err == nil && t.mustStore && t.Ledger.Snapshot != 0 { // not commitRows, which takes the table for one that is still written
+		err = t.Commit(ctx)
+	}
+	if t.mustStore = false; err == nil {
 		err = t.maintain(ctx)
 	}
 	if lost, ok := errors.AsType[*table.Unusable](err); ok && !isFixed(t.sink.task.Config) {
@@ -265,6 +276,7 @@ func (t *target) commitRows(ctx context.Context) error {
 			t.noteReceipt(p)
 		}
 	}
+	t.mustStore = false
 	t.endGoingBack()
 	t.sink.commits++
 	t.sink.noteWritten(t.Name)

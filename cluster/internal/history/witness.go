@@ -41,6 +41,12 @@ type LateStarter interface {
 	Starts(map[connect.Partition]Start)
 }
 
+// GapKeeper is a connect.Holder whose target keeps a copy of the task's warning of deleted records, which ends with the offsets.
+type GapKeeper interface {
+	// Gaps is called before each Held with the topics that have that warning. It does no I/O.
+	Gaps(topics []string)
+}
+
 // Start is where a sink continues in a partition.
 type Start struct {
 	Offset record.Offset

@@ -398,8 +398,8 @@ func TestRecordsAfterForkAreGone(t *testing.T) {
 	n, drained := note{1, topic.ID.String(), 1, 60, lineage{leaderEpoch: 2, receipt: "r"}}, logWithEpochs(0, 2, 0, 1002, 60)
 	drained.Start, drained.End = 60, 60
 	p := part{topic: topic, stored: broker.CommitOffset{Offset: 60, Metadata: n.String()}}
-	if err := p.locate(drained, "", time.Now()); err != nil || !p.hasForked || p.overtaken {
-		t.Errorf("in a drained log: forked %v, overtaken %v, %v", p.hasForked, p.overtaken, err)
+	if err := p.locate(drained, "", time.Now()); err != nil || !p.hasForked || !p.overtaken {
+		t.Errorf("in a log that may have grown to the offset and then expired: forked %v, overtaken %v, %v", p.hasForked, p.overtaken, err)
 	}
 }
 

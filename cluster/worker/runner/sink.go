@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -259,6 +260,10 @@ func (k *sink) reassigned() error {
 
 // settle determines each partition's durable offset.
 func (k *sink) settle() error {
+	remedies := k.gapRemedies()
+	if keeper, ok := k.plugin.(history.GapKeeper); ok {
+		keeper.Gaps(slices.Collect(maps.Keys(remedies)))
+	}
 	var held map[connect.Partition]record.Offset
 	if h, ok := k.plugin.(connect.Holder); ok {
 		var err error
@@ -280,7 +285,7 @@ func (k *sink) settle() error {
 	k.reportCopies(nil)
 	k.noteKeptRows()
 	ofSteps := k.stepWarnings.recent(k.taskEnv, k.keepIncident) // first, so that they are no earlier incidents
-	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(), k.growthWarnings(), k.reorderWarnings(),
+	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(remedies), k.growthWarnings(), k.reorderWarnings(),
 		k.tombstoneWarnings(), k.withheldWarnings(), k.dayFirstWarnings(), k.filterWarnings(), ofSteps)
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)

@@ -10,7 +10,8 @@ package runner
 //
 // If a new sink finds partition 1 starting at 40, a truncation with the ends "70,55" covers that. One with "30,25" does not.
 //
-// A history.ReceiptKeeper's target must have every record of any topic. So it warns of any that are deleted once it has begun.
+// A history.ReceiptKeeper's target must have every record of any topic. So it warns of any that are deleted once it has begun. All these
+// warnings end with the offsets, so a history.GapKeeper stores a copy in its target.
 
 import (
 	"cmp"
@@ -186,7 +187,8 @@ func (k *sink) operationOf(f *fetched) (_ string, decoded bool) {
 	return c.Op, true
 }
 
-func (k *sink) gapWarnings() (all []string) {
+// gapRemedies has an entry for each topic whose gap is a warning.
+func (k *sink) gapRemedies() map[string]string {
 	remedies := map[string]string{}
 	for _, p := range k.parts {
 		topic := p.topic.Name
@@ -196,9 +198,17 @@ func (k *sink) gapWarnings() (all []string) {
 			remedies[topic] = "raise the topic's retention, and send those records again if you have them. Then " + acceptSteps
 		}
 	}
+	return remedies
+}
+
+func (k *sink) gapWarnings(remedies map[string]string) (all []string) {
 	for topic, remedy := range remedies {
-		all = append(all, fmt.Sprintf("retention or a trim has deleted records of topic %s before the sink read them, so the target may "+
-			"lack rows or keep deleted ones: %s", topic, remedy))
+		verb := "has"
+		if slices.ContainsFunc(k.parts, func(p *part) bool { return p.topic.Name == topic && p.overtaken && p.forkedAt != 0 }) {
+			verb = "may have" // see locate
+		}
+		all = append(all, fmt.Sprintf("retention or a trim %s deleted records of topic %s before the sink read them, so the target may "+
+			"lack rows or keep deleted ones: %s", verb, topic, remedy))
 	}
 	slices.Sort(all)
 	return all

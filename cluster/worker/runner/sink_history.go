@@ -95,10 +95,9 @@ func (p *part) locate(l history.Log, clusterID string, now time.Time) error {
 	if forked {
 		p.forkAt(fork, now)
 		p.cleaned, p.expired = 0, min(p.expired, fork) // the new history has its own compactions
-		// The new history's first records may be gone. A log whose epochs have expired gives its start for any earlier fork, but so
-		// does one that has expired after the sink read it all. In a topic with another ID, no fork lies before the offset.
-		isDrained := l.End == l.Start && p.next == l.Start
-		mayBeEarlier := fork == l.Start && fork > 0 && !isDrained && n.topic == p.topic.ID.String()
+		// The new history's first records may be gone. A log whose epochs have expired gives its start for any earlier fork. In a
+		// topic with another ID, no fork lies before the offset.
+		mayBeEarlier := fork == l.Start && fork > 0 && n.topic == p.topic.ID.String()
 		if (fork < l.Start || mayBeEarlier && p.receipt != "") && p.next >= l.Start {
 			p.overtake(l.Start)
 		}

@@ -75,15 +75,15 @@ func Open(ctx context.Context, env *Env, name iceberg.Name) (*Table, error) {
 }
 
 // OwnLedger reads only a table's metadata, and stores its review. It returns an empty Ledger unless this connector of this cluster has
-// written the table. With an *Unusable, it returns the Ledger too.
-func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error) {
+// written the table. With an *Unusable, it returns the Ledger too. topics have given the table rows, also if it has no offset of them.
+func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (_ Ledger, topics []string, _ error) {
 	base, err := env.Catalog.Load(ctx, name)
 	if err != nil {
-		return Ledger{}, err
+		return Ledger{}, nil, err
 	}
 	l, err := ledgerOf(base.Metadata)
 	if l.Cluster != env.Cluster || l.Connector != env.Connector {
-		return Ledger{}, nil
+		return Ledger{}, nil, nil
 	}
 	if err == nil && isRolledBack(base.Metadata, l) {
 		err = ErrRolledBack
@@ -91,7 +91,7 @@ func OwnLedger(ctx context.Context, env *Env, name iceberg.Name) (Ledger, error)
 		l.warnOfOthers(base.Metadata)
 		_, _ = storeReview(ctx, env.Catalog, base) // as in StoreReview
 	}
-	return l, err
+	return l, base.Topics(), err
 }
 
 // Create makes the table, with a Ledger that has the caller's changes.
