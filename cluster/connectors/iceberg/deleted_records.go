@@ -8,7 +8,8 @@ package iceberg
 //	is accepted, or ended by a truncation       is removed
 //	ends with the reading, in any other way     is shown
 //
-// The copy's subject names the readings, which tells the first case from the last.
+// The copy's subject names the readings, which tells the first case from the last. A table that is not open gets the copy at its turn;
+// see idle_tables.go.
 
 import (
 	"fmt"
@@ -41,36 +42,49 @@ func (s *sink) isShownByTask(subject string) bool {
 // Gaps implements history.GapKeeper.
 func (s *sink) Gaps(topics []string) {
 	for _, from := range s.topics {
-		if lacks := slices.Contains(topics, from.name); lacks != from.lacksRecords {
-			from.lacksRecords, from.isAccepted = lacks, !lacks
-			for _, t := range s.targets {
-				t.noteDeletions(from)
+		if slices.Contains(topics, from.name) == from.lacksRecords {
+			continue
+		}
+		from.lacksRecords = !from.lacksRecords
+		subject := s.deletionSubject(from)
+		for _, t := range s.targets {
+			before := len(t.Ledger.Warnings)
+			if from.lacksRecords {
+				t.copyDeletion(from)
+			} else {
+				delete(t.Ledger.Warnings, subject)
 			}
+			t.mustStore = t.mustStore || len(t.Ledger.Warnings) != before
+		}
+		for i := range s.idle.queue {
+			s.idle.queue[i].due = s.task.Now()
 		}
 	}
 }
 
-func (t *target) noteAllDeletions() {
+// resumeDeletions is for a table that was just opened.
+func (t *target) resumeDeletions() {
 	for _, from := range t.sink.topics {
-		t.noteDeletions(from)
+		if from.isAccepted {
+			maps.DeleteFunc(t.Ledger.Warnings, func(subject, _ string) bool { return strings.HasPrefix(subject, subjectDeleted+from.ID) })
+		}
+	}
+	t.copyDeletions()
+}
+
+func (t *target) copyDeletions() {
+	for _, from := range t.sink.topics {
+		t.copyDeletion(from)
 	}
 }
 
-// noteDeletions adds or removes the copy. A table without a commit gets it with its first row.
-func (t *target) noteDeletions(from *topic) {
-	if hasNews := from.lacksRecords || from.isAccepted; !hasNews || t.lost != nil || t.Ledger.Snapshot == 0 && !t.IsDirty() {
+// copyDeletion spares a table that does not exist yet, which gets the copy with its first row.
+func (t *target) copyDeletion(from *topic) {
+	if !from.lacksRecords || t.lost != nil || t.Ledger.Snapshot == 0 && !t.IsDirty() {
 		return
 	}
-	before := maps.Clone(t.Ledger.Warnings)
-	_, leads := from.routeTo(t.Name)
-	if leads || from.isAccepted {
-		maps.DeleteFunc(t.Ledger.Warnings, func(subject, _ string) bool { return strings.HasPrefix(subject, subjectDeleted+from.ID) })
-	}
-	if leads && from.lacksRecords {
+	if _, leads := from.routeTo(t.Name); leads {
 		t.Ledger.Warn(t.sink.deletionSubject(from), fmt.Sprintf("may lack rows or keep deleted ones: retention or a trim may have deleted "+
 			"records of topic %s before the sink read them. Send those again if you have them", from.name))
-	}
-	if !maps.Equal(before, t.Ledger.Warnings) {
-		t.mustStore = true
 	}
 }

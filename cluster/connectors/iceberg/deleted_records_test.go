@@ -1,10 +1,12 @@
 package iceberg
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -39,13 +41,23 @@ func TestDeletedRecordsOutlastOffsets(t *testing.T) {
 		"recreation": {func(a *attempt) { a.w.recreateTopic() }, deletedWords},
 		"reset":      {func(a *attempt) { a.w.setOffsets(false) }, deletedWords},
 		"acceptance": {func(a *attempt) { a.w.setOffsetsUnchanged() }, ""},
-		"truncation": {func(a *attempt) { a.settle(); a.w.recreateTopic() }, ""},
+		"remedy":     {func(a *attempt) { a.settle(); a.w.recreateTopic() }, ""},
+		"remedy in a later reading": {func(a *attempt) {
+			a.w.setOffsets(false)
+			a = a.restart()
+			a.settle("orders")
+			a.settle()
+		}, deletedWords},
+		"moving of some partitions": {func(a *attempt) {
+			a.w.setOffsetsUnchanged()
+			delete(a.w.receipts, connect.Partition{Topic: "orders"})
+		}, deletedWords},
 		"acceptance and recreation": {func(a *attempt) {
 			a.w.setOffsetsUnchanged()
 			a.restart().settle()
 			a.w.recreateTopic()
 		}, ""},
-		"acceptance of some partitions": {func(a *attempt) {
+		"acceptance after which the task still warns": {func(a *attempt) {
 			a.w.setOffsetsUnchanged()
 			a.restart().settle("orders")
 			a.w.recreateTopic()
@@ -105,7 +117,7 @@ func TestDeletedRecordsOfIdleTables(t *testing.T) {
 	}
 	a = a.restart(settings...)
 	a.settle("orders")
-	a.wait(2)
+	a.settle("orders") // those that the first has opened
 	w.recreateTopic()
 	w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: 5}
 	a = a.restart(settings...)
@@ -138,4 +150,64 @@ func TestSkippedRecordsOutlastTopic(t *testing.T) {
 	a.settle()
 	w.recreateTopic()
 	a.restart().expectWarning("between offsets 1 and 4 of partition 0")
+}
+
+// Goal: a truncation after which the task still warns leaves the copy.
+func TestDeletedRecordsOutlastTruncation(t *testing.T) {
+	w, settings := newWorld(t), []string{keyTruncate, "true"}
+	a := w.start(settings...)
+	a.deliver(w.insert(`{"id":1}`, `{"id":1}`))
+	a.settle("orders")
+	a.deliver(w.change("t", "", "null", "null"))
+	w.recreateTopic()
+	a.restart(settings...).expectWarning(deletedWords)
+}
+
+// Goal: a table that has no record of a recreated topic yet notices what the sink misses there, or in a further one.
+func TestMissedStartOfRecreatedTopic(t *testing.T) {
+	for want, event := range map[string]func(*world){
+		"between offsets 0 and 4 of partition 0": func(w *world) {
+			w.offsets[0] = 5
+			w.setOffsets(true)
+		},
+		"its topic was created again": func(w *world) {
+			w.recreateTopic()
+			w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: 5}
+		},
+	} {
+		w := newWorld(t)
+		a := w.start()
+		a.deliver(w.record(0, "", `{"n":1}`))
+		w.recreateTopic()
+		a = a.restart()
+		a.settle("orders") // two commits without a row
+		a.settle()
+		event(w)
+		a = a.restart()
+		a.settle()
+		a.restart().expectWarning(want)
+	}
+}
+
+// Goal: a table whose catalog takes no further snapshot expires some before it stores a warning.
+func TestWarningWaitsForRoom(t *testing.T) {
+	w, settings := newWorld(t), []string{keyRetention, "3600000"}
+	a := w.start(settings...)
+	for range 5 {
+		a.deliver(w.record(0, "", `{"n":1}`))
+	}
+	most := len(w.tables[orders].Snapshots)
+	w.now = w.now.Add(100 * time.Hour)
+	w.onCommit = func(apply func() error) error {
+		before := w.tables[orders]
+		err := apply()
+		if len(w.tables[orders].Snapshots) > most {
+			w.tables[orders], err = before, errors.New("no room")
+		}
+		return err
+	}
+	a = a.restart(settings...)
+	a.settle("orders")
+	w.recreateTopic()
+	a.restart(settings...).expectWarning(deletedWords)
 }

@@ -222,7 +222,7 @@ func (s *sink) isNotable(ledger table.Ledger, topics []string) bool {
 			continue
 		}
 		isRecreated := now.ID != stored.TopicID
-		if ledger.Upsert && (stored.Former > 0 || isRecreated) || isRecreated && s.hasMissedStart(now) {
+		if ledger.Upsert && (stored.Former > 0 || isRecreated) || isRecreated && now.isRerouted {
 			return true
 		}
 	}

@@ -58,7 +58,7 @@ func (t *target) resume() {
 	if isReset {
 		t.Ledger.Resets++
 	}
-	t.dropFormerTopics()
+	t.replaceFormerTopics()
 }
 
 // FormerEnd implements history.RowKeeper, for the table that has got least far.
@@ -88,19 +88,39 @@ func (t *target) warnOfReset() {
 	t.Ledger.Warn(fmt.Sprintf("reset %d %08x", t.Ledger.Resets, digest(readings)), text)
 }
 
-// dropFormerTopics forgets the offsets of topics that have been replaced by others of the same names.
-func (t *target) dropFormerTopics() {
+// replaceFormerTopics is for the topics that have been replaced by others of the same names.
+func (t *target) replaceFormerTopics() {
 	for key, stored := range t.Ledger.Offsets {
 		name, _, _ := strings.Cut(key, "/")
-		if now := t.sink.topics[name]; now != nil && now.ID != stored.TopicID {
-			if t.sink.hasMissedStart(now) {
-				t.Ledger.Warn(subjectSharedGap+"start "+now.ID, fmt.Sprintf("may lack rows: its topic was created again, and retention or a trim "+
-					"may have deleted records of topic %s before the sink read them. Send those again if you have them", name))
-			}
-			if delete(t.Ledger.Offsets, key); t.Ledger.Upsert && !t.IsEmpty() {
-				t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again: "+
-					"if they should go, %s", name, rebuildWords))
-			}
+		now := t.sink.topics[name]
+		if now == nil || now.ID == stored.TopicID {
+			continue
+		}
+		if t.sink.hasMissedStart(now) {
+			t.Ledger.Warn(subjectSharedGap+"start "+now.ID, fmt.Sprintf("may lack rows: its topic was created again, and retention or a trim "+
+				"may have deleted records of topic %s before the sink read them. Send those again if you have them", name))
+		}
+		if t.Ledger.Upsert && !t.IsEmpty() {
+			t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again: "+
+				"if they should go, %s", name, rebuildWords))
+		}
+		t.beginTopic(now)
+	}
+}
+
+// beginTopic replaces the offsets of a former topic with empty ones. They show a gap, or a further topic, also if no record has come.
+func (t *target) beginTopic(now *topic) {
+	usual, _ := usualRoutes(&t.Ledger, now.name)
+	maps.DeleteFunc(t.Ledger.Offsets, func(key string, stored table.Offset) bool {
+		return strings.HasPrefix(key, now.name+"/") && stored.TopicID != now.ID
+	})
+	for _, p := range now.partitions {
+		routes := slices.Clone(usual)
+		if start := t.sink.passages[p].start; len(routes) > 0 && !start.IsLate { // the table has warned, and a rebuild would not help
+			routes[len(routes)-1].End = int64(start.Offset)
+		}
+		if _, exists := t.Ledger.Offsets[offsetKey(p)]; !exists {
+			t.Ledger.Offsets[offsetKey(p)] = table.Offset{TopicID: now.ID, Reading: t.sink.readings[p], Routes: routes}
 		}
 	}
 }

@@ -110,20 +110,23 @@ func (p passage) appendTo(dst []byte) []byte {
 
 // beginReceipts gives the text of a new reading its start, unless a user has set the offset unchanged. The roster is history.Lasting.
 func (s *sink) beginReceipts() {
+	unchanged, moved := map[string]bool{}, map[string]bool{}
 	for p, text := range s.receipts {
 		text, isAccepted := history.CutAccepted(text)
-		if from := s.topics[p.Topic]; from != nil && isAccepted {
-			from.isAccepted = true
-		}
 		if head, roster := cutRoster(text); head == "" {
+			moved[p.Topic] = true
 			s.receipts[p] = joinRoster(receiptText(nil, passage{start: s.starts[p]}), roster)
 		} else if isAccepted {
+			unchanged[p.Topic] = true
 			all := parseReceipts(text)
 			for i := range all {
 				all[i].IsAccepted = true
 			}
 			s.receipts[p] = joinRoster(receiptText(all, parsePassage(text)), roster)
 		}
+	}
+	for name, from := range s.topics {
+		from.isAccepted = unchanged[name] && !moved[name]
 	}
 }
 

@@ -74,7 +74,7 @@ type topic struct {
 	isRerouted bool // the sink has passed or skipped records without one of those
 
 	lacksRecords bool // the task warns of deleted ones; see deleted_records.go
-	isAccepted   bool // a user has just set an offset unchanged, or a truncation has ended that warning
+	isAccepted   bool // before this task attempt, a user has set its offsets unchanged, and moved none
 }
 
 var (

@@ -95,7 +95,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	t.wasDropped = t.isUnwritten() && s.hasSurelyFed(name)
 	t.resume()
 	t.checkRoutes()
-	t.noteAllDeletions()
+	t.resumeDeletions()
 	t.mustStore = !maps.Equal(known, t.Ledger.Warnings)
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
 		t.rest()
@@ -193,7 +193,7 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 // hold notes a partition's first record since the last commit.
 func (t *target) hold(at *progress, first record.Offset) {
 	if t.Ledger.Snapshot == 0 {
-		t.noteAllDeletions()
+		t.copyDeletions()
 	}
 	at.isHeld, at.first = true, first
 	t.Ledger.Emptied = slices.DeleteFunc(t.Ledger.Emptied, func(name string) bool { return name == at.topic.name })
@@ -228,17 +228,28 @@ func (t *target) tick(ctx context.Context) error {
 		return t.commit(ctx)
 	}
 	err := t.Refresh(ctx)
-	if err == nil && t.mustStore && t.Ledger.Snapshot != 0 { // not commitRows, which takes the table for one that is still written
-		err = t.Commit(ctx)
+	if err == nil {
+		err = t.maintain(ctx) // first, since the table may have no room for a commit
 	}
-	if t.mustStore = false; err == nil {
-		err = t.maintain(ctx)
+	if err == nil {
+		err = t.storeWarnings(ctx)
 	}
 	if lost, ok := errors.AsType[*table.Unusable](err); ok && !isFixed(t.sink.task.Config) {
 		t.lost, err = lost, nil
 		clear(t.sink.routes)
 	}
 	return t.failure(err)
+}
+
+// storeWarnings does not use commitRows, which would take the table for one that is still written.
+func (t *target) storeWarnings(ctx context.Context) error {
+	isDue := t.mustStore && t.Ledger.Snapshot != 0
+	if t.mustStore = false; !isDue {
+		return nil
+	}
+	t.sink.hold(fileBytes)
+	defer t.sink.hold(0)
+	return t.Commit(ctx)
 }
 
 func (t *target) commit(ctx context.Context) error {
