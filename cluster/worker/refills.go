@@ -49,13 +49,15 @@ func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic)
 
 // mayKeepTruncatedRows reports whether a truncation in a sink's topic may neither empty its target nor be passed on as a record.
 func (d *defined) mayKeepTruncatedRows() bool {
+	hasDatedTables := d.hasTransform(func(kind string) bool { return strings.HasSuffix(kind, "TimestampRouter") }) // it reaches only one
+	emptiesTables := strings.EqualFold(d.Config["truncate.enabled"], "true") && !hasDatedTables
 	switch {
 	case d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
 		return true
 	case d.Plugin == iceberg.SinkName:
-		return !strings.EqualFold(d.Config["truncate.enabled"], "true")
+		return !emptiesTables || strings.EqualFold(d.Config["mode"], "append") || d.Config["iceberg.tables.route-field"] != ""
 	case d.Plugin == "sql-sink":
-		return !strings.EqualFold(d.Config["truncate.enabled"], "true") || strings.EqualFold(d.Config["delete.enabled"], "false")
+		return !emptiesTables || strings.EqualFold(d.Config["delete.enabled"], "false")
 	}
 	return slices.Contains([]string{"opensearch-sink", "mongodb-sink", "redis-sink"}, d.Plugin)
 }

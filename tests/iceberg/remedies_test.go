@@ -257,6 +257,23 @@ func TestTrimPassesSink(t *testing.T) {
 	w.awaitWarning("may lack rows or keep deleted ones: retention or a trim")
 }
 
+// Goal: the records that wait for their commit outlast their topic. Method: no commit would be due before the test's deadline.
+func TestTopicIsDeletedBeforeCommit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	f := w.feed("fleeting", nil)
+	plain := func(id int) ([]byte, row) { return fmt.Appendf(nil, `{"id":%d}`, id), row{"id": fmt.Sprint(id)} }
+	f.send(3, plain)
+	w.putSink(settings{"topics": f.topic, "iceberg.control.commit.interval-ms": "3600000"})
+	w.awaitOffsets(1)
+	f.send(3, plain)
+	w.awaitTask("has read them", func(task report.TaskState) bool { return task.Records == 6 })
+	if _, err := kadm.NewClient(f.client).DeleteTopic(t.Context(), f.topic); err != nil {
+		t.Fatal(err)
+	}
+	f.await()
+}
+
 // Goal: a column that changes between bytes and text that looks like base64 ends with PostgreSQL's values, and without a second column.
 // Method: the sink waits at the first text, and gets the remedies. The column then changes back, and the table is built again.
 func TestBytesAndText(t *testing.T) {

@@ -23,7 +23,10 @@ var _ = addRow(row{
 	name: "appended", title: "Appended Iceberg tables", group: connectors,
 	passesFields: true, redelivers: true, needsStore: true, isLater: true,
 	new: func(p *place) feature { return newIcebergTable(p) },
-	reactions: append(tableReactions(), sinkInputRecreated, reaction{
+	reactions: append(tableReactions(), reaction{
+		to: sinkInputRecreated.to, says: sinkInputRecreated.says, also: sinkInputRecreated.also, lasts: true,
+		effect: "They read the new topic from its start, and their connector warns that unread records are lost until you accept that.",
+	}, reaction{
 		to: missedInput.to, says: missedInput.says, also: `deleted records of topic .* before the sink read them`, counts: missedInput.counts,
 		loses: true, lasts: true,
 		effect: "They go on without those records, and their connector warns until you accept that. Raise the retention.",

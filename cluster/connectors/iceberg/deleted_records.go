@@ -13,30 +13,27 @@ package iceberg
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
 
-// subjectDeleted is stored, with a topic's ID and a digest of its readings after it.
-const subjectDeleted = subjectSharedGap + "deleted "
+// These are stored, with a topic's ID and a digest of its readings after them. A copy that a later reading of the same topic
+// shows gets the second, so that the acceptance of a later warning leaves it.
+const (
+	subjectCopy    = subjectSharedGap + "copy "
+	subjectDeleted = subjectSharedGap + "deleted "
+)
 
-func (s *sink) deletionSubject(from *topic) string {
-	var readings []string
-	for _, p := range from.partitions {
-		readings = append(readings, s.readings[p])
-	}
-	return fmt.Sprintf("%s%s %08x", subjectDeleted, from.ID, digest(readings))
-}
-
-// isShownByTask reports whether a stored warning is the copy of one that the task still has.
-func (s *sink) isShownByTask(subject string) bool {
+func (s *sink) beginDeletions() {
+	s.hiddenCopies = map[string]bool{}
 	for _, from := range s.topics {
-		if strings.HasPrefix(subject, subjectDeleted) && subject == s.deletionSubject(from) {
-			return true
+		var readings []string
+		for _, p := range from.partitions {
+			readings = append(readings, s.readings[p])
 		}
+		from.copySubject = fmt.Sprintf("%s%s %08x", subjectCopy, from.ID, digest(readings))
+		s.hiddenCopies[from.copySubject] = true
 	}
-	return false
 }
 
 // Gaps implements history.GapKeeper.
@@ -46,13 +43,12 @@ func (s *sink) Gaps(topics []string) {
 			continue
 		}
 		from.lacksRecords = !from.lacksRecords
-		subject := s.deletionSubject(from)
 		for _, t := range s.targets {
 			before := len(t.Ledger.Warnings)
 			if from.lacksRecords {
 				t.copyDeletion(from)
 			} else {
-				delete(t.Ledger.Warnings, subject)
+				delete(t.Ledger.Warnings, from.copySubject)
 			}
 			t.mustStore = t.mustStore || len(t.Ledger.Warnings) != before
 		}
@@ -65,8 +61,13 @@ func (s *sink) Gaps(topics []string) {
 // resumeDeletions is for a table that was just opened.
 func (t *target) resumeDeletions() {
 	for _, from := range t.sink.topics {
-		if from.isAccepted {
-			maps.DeleteFunc(t.Ledger.Warnings, func(subject, _ string) bool { return strings.HasPrefix(subject, subjectDeleted+from.ID) })
+		for subject, text := range t.Ledger.Warnings {
+			if subject == from.copySubject || !strings.HasPrefix(subject, subjectCopy+from.ID) {
+				continue
+			}
+			if delete(t.Ledger.Warnings, subject); !from.isAccepted {
+				t.Ledger.Warn(subjectDeleted+strings.TrimPrefix(subject, subjectCopy), text)
+			}
 		}
 	}
 	t.copyDeletions()
@@ -78,13 +79,13 @@ func (t *target) copyDeletions() {
 	}
 }
 
-// copyDeletion spares a table that does not exist yet, which gets the copy with its first row.
+// copyDeletion spares a table that the sink has never written, which gets the copy with its first row.
 func (t *target) copyDeletion(from *topic) {
 	if !from.lacksRecords || t.lost != nil || t.Ledger.Snapshot == 0 && !t.IsDirty() {
 		return
 	}
 	if _, leads := from.routeTo(t.Name); leads {
-		t.Ledger.Warn(t.sink.deletionSubject(from), fmt.Sprintf("may lack rows or keep deleted ones: retention or a trim may have deleted "+
+		t.Ledger.Warn(from.copySubject, fmt.Sprintf("may lack rows or keep deleted ones: retention or a trim may have deleted "+
 			"records of topic %s before the sink read them. Send those again if you have them", from.name))
 	}
 }

@@ -12,7 +12,29 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const deletedWords = "deleted records of topic orders before the sink read them"
+const (
+	deletedWords   = "deleted records of topic orders before the sink read them"
+	recreatedWords = "topic orders was deleted and created again"
+)
+
+// expectWarnings takes a part of each warning.
+func (a *attempt) expectWarnings(parts ...string) {
+	a.w.t.Helper()
+	all := a.Warnings()
+	isMissing := func(part string) bool { return !strings.Contains(strings.Join(all, "\n"), part) }
+	if len(all) != len(parts) || slices.ContainsFunc(parts, isMissing) {
+		a.w.t.Errorf("warnings %q, want %q", all, parts)
+	}
+}
+
+// acceptingAll returns the setting that accepts each warning.
+func (a *attempt) acceptingAll() []string {
+	var ids []string
+	for _, warning := range a.Warnings() {
+		ids = append(ids, idsToAccept.FindStringSubmatch(warning)[1])
+	}
+	return []string{keyDismissed, strings.Join(ids, ",")}
+}
 
 // recreateTopic also ends the sink's offsets.
 func (w *world) recreateTopic() {
@@ -33,35 +55,41 @@ func (a *attempt) settle(topics ...string) {
 // Goal: only a user's acceptance or a remedy ends the warning of deleted records. Method: no record follows the deletion, so only
 // the warning itself can cause a commit.
 func TestDeletedRecordsOutlastOffsets(t *testing.T) {
+	deleted, recreated, both := []string{deletedWords}, []string{recreatedWords}, []string{deletedWords, recreatedWords}
 	for name, c := range map[string]struct {
 		event func(*attempt)
-		want  string
+		want  []string
 	}{
-		"restart":    {func(*attempt) {}, ""}, // the task still warns
-		"recreation": {func(a *attempt) { a.w.recreateTopic() }, deletedWords},
-		"reset":      {func(a *attempt) { a.w.setOffsets(false) }, deletedWords},
-		"acceptance": {func(a *attempt) { a.w.setOffsetsUnchanged() }, ""},
-		"remedy":     {func(a *attempt) { a.settle(); a.w.recreateTopic() }, ""},
+		"restart":    {func(*attempt) {}, nil}, // the task still warns
+		"recreation": {func(a *attempt) { a.w.recreateTopic() }, both},
+		"reset":      {func(a *attempt) { a.w.setOffsets(false) }, deleted},
+		"acceptance": {func(a *attempt) { a.w.setOffsetsUnchanged() }, nil},
+		"remedy":     {func(a *attempt) { a.settle(); a.w.recreateTopic() }, recreated},
 		"remedy in a later reading": {func(a *attempt) {
 			a.w.setOffsets(false)
 			a = a.restart()
 			a.settle("orders")
 			a.settle()
-		}, deletedWords},
+		}, deleted},
+		"acceptance in a later reading": {func(a *attempt) {
+			a.w.setOffsets(false)
+			a.restart().settle()
+			a.w.setOffsetsUnchanged()
+		}, deleted},
 		"moving of some partitions": {func(a *attempt) {
 			a.w.setOffsetsUnchanged()
 			delete(a.w.receipts, connect.Partition{Topic: "orders"})
-		}, deletedWords},
+		}, deleted},
 		"acceptance and recreation": {func(a *attempt) {
 			a.w.setOffsetsUnchanged()
 			a.restart().settle()
 			a.w.recreateTopic()
-		}, ""},
+		}, recreated},
 		"acceptance after which the task still warns": {func(a *attempt) {
 			a.w.setOffsetsUnchanged()
 			a.restart().settle("orders")
 			a.w.recreateTopic()
-		}, deletedWords},
+		}, both},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -73,9 +101,8 @@ func TestDeletedRecordsOutlastOffsets(t *testing.T) {
 			a = w.start()
 			a.settle()
 			a = a.restart()
-			if a.expectWarning(c.want); c.want != "" {
-				a.restart(a.accepting(nil, false)...).expectWarning("")
-			}
+			a.expectWarnings(c.want...)
+			a.restart(a.acceptingAll()...).expectWarning("")
 			w.expect("n", "1")
 		})
 	}
@@ -107,7 +134,7 @@ func TestDeletedRecordsOfDeletedTopic(t *testing.T) {
 	a.restart(settings...).expectWarning(deletedWords)
 }
 
-// Goal: idle tables that records name get the copy, and keep it when a commit has dropped the offsets of the former topic.
+// Goal: idle tables that records name get the copy, and keep it after a commit for a new topic.
 func TestDeletedRecordsOfIdleTables(t *testing.T) {
 	const tables = 30
 	w, settings := newWorld(t), exprRouter("value.to")
@@ -119,14 +146,9 @@ func TestDeletedRecordsOfIdleTables(t *testing.T) {
 	a.settle("orders")
 	a.settle("orders") // those that the first has opened
 	w.recreateTopic()
-	w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: 5}
 	a = a.restart(settings...)
 	a.settle()
-	w.recreateTopic()
-	all := a.restart(settings...).Warnings()
-	if len(all) != 2 || slices.ContainsFunc(all, func(text string) bool { return !strings.Contains(text, "holds for 29 more") }) {
-		t.Errorf("warnings: %q", all)
-	}
+	a.restart(settings...).expectWarnings(deletedWords+". Send those again if you have them. The same holds for 29 more", recreatedWords)
 }
 
 // Goal: a partition that is added, and loses its first records before the sink knows it, is a warning.
@@ -149,7 +171,7 @@ func TestSkippedRecordsOutlastTopic(t *testing.T) {
 	a = a.restart()
 	a.settle()
 	w.recreateTopic()
-	a.restart().expectWarning("between offsets 1 and 4 of partition 0")
+	a.restart().expectWarnings("between offsets 1 and 4 of partition 0", recreatedWords)
 }
 
 // Goal: a truncation after which the task still warns leaves the copy.
@@ -160,33 +182,46 @@ func TestDeletedRecordsOutlastTruncation(t *testing.T) {
 	a.settle("orders")
 	a.deliver(w.change("t", "", "null", "null"))
 	w.recreateTopic()
-	a.restart(settings...).expectWarning(deletedWords)
+	a.restart(settings...).expectWarnings(deletedWords, recreatedWords)
 }
 
-// Goal: a table that has no record of a recreated topic yet notices what the sink misses there, or in a further one.
-func TestMissedStartOfRecreatedTopic(t *testing.T) {
+// Goal: a table that has no record of a recreated topic yet notices what the sink skips there, and a further topic. A new topic whose
+// first records are gone needs no second warning.
+func TestEventsInRecreatedTopic(t *testing.T) {
 	for want, event := range map[string]func(*world){
-		"between offsets 0 and 4 of partition 0": func(w *world) {
-			w.offsets[0] = 5
+		"between offsets 5 and 7 of partition 0": func(w *world) {
+			w.offsets[0] = 8
 			w.setOffsets(true)
 		},
-		"its topic was created again": func(w *world) {
-			w.recreateTopic()
-			w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: 5}
-		},
+		recreatedWords: (*world).recreateTopic,
 	} {
 		w := newWorld(t)
 		a := w.start()
 		a.deliver(w.record(0, "", `{"n":1}`))
 		w.recreateTopic()
+		w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: 5}
 		a = a.restart()
-		a.settle("orders") // two commits without a row
 		a.settle()
+		a.expectWarning(recreatedWords)
+		settings := a.acceptingAll()
 		event(w)
-		a = a.restart()
+		a = a.restart(settings...)
 		a.settle()
-		a.restart().expectWarning(want)
+		a.restart(settings...).expectWarning(want)
 	}
+}
+
+// Goal: the rows that wait for their commit outlast their topic.
+func TestDeletionOfTopicCommits(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.record(0, "", `{"n":1}`))
+	must(t, a.write(w.record(0, "", `{"n":2}`)))
+	a.settle()
+	w.expect("n", "1")
+	w.info.ID = ""
+	a.settle()
+	w.expect("n", "1", "2")
 }
 
 // Goal: a table whose catalog takes no further snapshot expires some before it stores a warning.
@@ -209,5 +244,5 @@ func TestWarningWaitsForRoom(t *testing.T) {
 	a = a.restart(settings...)
 	a.settle("orders")
 	w.recreateTopic()
-	a.restart(settings...).expectWarning(deletedWords)
+	a.restart(settings...).expectWarnings(deletedWords, recreatedWords)
 }

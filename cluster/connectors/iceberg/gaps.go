@@ -161,6 +161,7 @@ func (t *target) adopt(from *topic, c comparison) {
 	if c.gaps == nil {
 		return
 	}
+	t.mustStore = t.mustStore || t.Ledger.Snapshot != 0
 	verb, cause, places := "may lack", "which lie before the offsets from which the sink was set to read", []string{}
 	for _, g := range c.gaps {
 		if !g.isSkipped {
@@ -208,7 +209,7 @@ func (t *target) sharedGaps() (subjects []string) {
 
 func (s *sink) isSharedAndShown(subject string) bool {
 	_, isShown := s.warningID(subject)
-	return isShown && strings.HasPrefix(subject, subjectSharedGap) && !s.isShownByTask(subject)
+	return isShown && strings.HasPrefix(subject, subjectSharedGap) && !s.hiddenCopies[subject]
 }
 
 // sharedGapWarnings has one warning for each change of the settings.

@@ -217,12 +217,7 @@ func (s *sink) isNotable(ledger table.Ledger, topics []string) bool {
 	}
 	for key, stored := range ledger.Offsets {
 		name, _, _ := strings.Cut(key, "/")
-		now := s.topics[name]
-		if now == nil {
-			continue
-		}
-		isRecreated := now.ID != stored.TopicID
-		if ledger.Upsert && (stored.Former > 0 || isRecreated) || isRecreated && now.isRerouted {
+		if now := s.topics[name]; now != nil && (now.ID != stored.TopicID || ledger.Upsert && stored.Former > 0) {
 			return true
 		}
 	}

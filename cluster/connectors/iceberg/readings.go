@@ -5,8 +5,8 @@ package iceberg
 //
 //	the reading is new, because    the table warns
 //	a user has set the offsets     at the first record that it gets again; at once if they are beyond its own; see gaps.go
-//	the topic was created again    at once, if it is upserted, since nothing will delete the rows of the former topic; or if the
-//	                               new topic's first records are gone
+//	the topic was created again    at once: nothing will delete the former topic's rows, and its last records or the new one's first
+//	                               may be gone unread
 //
 // If compaction or retention has left no record to get again, the task warns of lost tombstones; see FormerEnd. The table
 // keeps that offset also after it has passed it, since the task may end before it has stored its warning.
@@ -96,13 +96,12 @@ func (t *target) replaceFormerTopics() {
 		if now == nil || now.ID == stored.TopicID {
 			continue
 		}
-		if t.sink.hasMissedStart(now) {
-			t.Ledger.Warn(subjectSharedGap+"start "+now.ID, fmt.Sprintf("may lack rows: its topic was created again, and retention or a trim "+
-				"may have deleted records of topic %s before the sink read them. Send those again if you have them", name))
-		}
 		if t.Ledger.Upsert && !t.IsEmpty() {
-			t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again: "+
-				"if they should go, %s", name, rebuildWords))
+			t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again, and "+
+				"lacks any records that were deleted unread: if the former rows should go, %s", name, rebuildWords))
+		} else {
+			t.Ledger.Warn(subjectSharedGap+"topic "+now.ID, fmt.Sprintf("may lack rows: topic %s was deleted and created again, and the sink "+
+				"cannot tell whether it has read all records of both. Send missing ones again if you have them", name))
 		}
 		t.beginTopic(now)
 	}
@@ -123,14 +122,6 @@ func (t *target) beginTopic(now *topic) {
 			t.Ledger.Offsets[offsetKey(p)] = table.Offset{TopicID: now.ID, Reading: t.sink.readings[p], Routes: routes}
 		}
 	}
-}
-
-// hasMissedStart reports whether the sink has begun a topic at its start, but after its first records.
-func (s *sink) hasMissedStart(from *topic) bool {
-	return slices.ContainsFunc(from.partitions, func(p connect.Partition) bool {
-		start := s.passages[p].start
-		return start.Offset > 0 && !start.IsLate
-	})
 }
 
 // Starts implements history.LateStarter.

@@ -54,6 +54,7 @@ type sink struct {
 	starts             map[connect.Partition]history.Start
 	routed             map[string]bool               // routedTopics at Open
 	passages           map[connect.Partition]passage // of the receipts at Open
+	hiddenCopies       map[string]bool               // the copySubject of each topic
 	topics             map[string]*topic
 	targets            map[iceberg.Name]*target
 	routes             map[string][]*target // by topic, unless a field routes
@@ -73,8 +74,9 @@ type topic struct {
 	routes     []route
 	isRerouted bool // the sink has passed or skipped records without one of those
 
-	lacksRecords bool // the task warns of deleted ones; see deleted_records.go
-	isAccepted   bool // before this task attempt, a user has set its offsets unchanged, and moved none
+	copySubject  string // of the present readings
+	lacksRecords bool   // the task warns of deleted ones; see deleted_records.go
+	isAccepted   bool   // before this task attempt, a user has set its offsets unchanged, and moved none
 }
 
 var (
@@ -124,6 +126,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	s.reach = newReach(c, s.router)
 	s.reach.follow(s.services.Inputs(s.task.Count))
 	s.beginRoutes(parts)
+	s.beginDeletions()
 	s.beginSearch()
 	if err := s.openKnown(ctx); err != nil {
 		return err
@@ -333,6 +336,11 @@ func (s *sink) commitAll(ctx context.Context) error {
 
 // Held implements connect.Holder.
 func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
+	if s.hasDeletedTopic() { // no task could read its buffered records again
+		if err := s.commitAll(ctx); err != nil {
+			return nil, err
+		}
+	}
 	held := map[connect.Partition]record.Offset{}
 	for _, t := range s.targets {
 		if err := t.tick(ctx); err != nil {
@@ -349,6 +357,15 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 	s.watchIdle(ctx)
 	s.searchLeft(ctx)
 	return held, nil
+}
+
+func (s *sink) hasDeletedTopic() bool {
+	for name, from := range s.topics {
+		if now, _ := s.task.Topic(name); now.ID != from.ID {
+			return true
+		}
+	}
+	return false
 }
 
 // Warnings implements connect.Warner.

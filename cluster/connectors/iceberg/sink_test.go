@@ -150,9 +150,9 @@ func TestRecreatedTopic(t *testing.T) {
 	w.start().expectWarning("")
 }
 
-// Goal: an appended table, also an idle one, warns if the first records of a recreated topic are gone before the sink reads it.
-func TestRecreatedTopicHasLostItsStart(t *testing.T) {
-	for start, want := range map[record.Offset]string{0: "", 40: "before the sink read them"} {
+// Goal: an appended table, also an idle one, warns once of a recreated topic, whether or not its first records are gone.
+func TestAppendedTableOfRecreatedTopic(t *testing.T) {
+	for _, start := range []record.Offset{0, 40} {
 		for _, settings := range [][]string{nil, exprRouter("value.to")} {
 			w := newWorld(t)
 			a := w.start(settings...)
@@ -161,11 +161,11 @@ func TestRecreatedTopicHasLostItsStart(t *testing.T) {
 			w.info.ID, w.reading, w.offsets[0] = "new", "b", start
 			w.starts[connect.Partition{Topic: "orders"}] = history.Start{Offset: start}
 			a = a.restart(settings...)
-			if a.expectWarning(want); strings.Contains(fmt.Sprint(a.Warnings()), "To build it again") {
+			if a.expectWarning(recreatedWords); strings.Contains(fmt.Sprint(a.Warnings()), "To build it again") {
 				t.Error("the advice would lose the former topic's rows, and bring back none")
 			}
 			a.deliver(w.routedRow(0, 2, "orders"))
-			a.restart(settings...).expectWarning(want)
+			a.restart(settings...).expectWarning(recreatedWords)
 		}
 	}
 }

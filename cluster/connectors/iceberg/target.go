@@ -96,7 +96,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	t.resume()
 	t.checkRoutes()
 	t.resumeDeletions()
-	t.mustStore = !maps.Equal(known, t.Ledger.Warnings)
+	t.mustStore = t.mustStore || !maps.Equal(known, t.Ledger.Warnings)
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
 		t.rest()
 	}
