@@ -3,9 +3,11 @@
 package iceberg
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -254,7 +256,42 @@ func TestTrimPassesSink(t *testing.T) {
 	if _, err := admin.CreateTopic(t.Context(), 3, -1, nil, f.topic); err != nil {
 		t.Fatal(err)
 	}
-	w.awaitWarning("may lack rows or keep deleted ones: retention or a trim")
+	w.awaitWarning("may lack rows or keep stale ones: retention or a trim")
+}
+
+// Goal: with default settings, the printed steps mend a captured table whose changes were trimmed, and leave no warning.
+func TestTrimOfCapturedTable(t *testing.T) {
+	t.Parallel()
+	const topic = "shop.public.items"
+	w := newWorld(t, inFolder, 1)
+	d := w.capture("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2)", nil)
+	w.putSink(settings{"topics": topic})
+	d.awaitTable("items")
+	admin := kadm.NewClient(w.client())
+	w.whileStopped(func() {
+		before, err := admin.ListEndOffsets(t.Context(), topic)
+		d.run("DELETE FROM items WHERE id = 1")
+		w.await(func() error {
+			ends, failure := admin.ListEndOffsets(t.Context(), topic)
+			if reflect.DeepEqual(ends.Offsets(), before.Offsets()) || err != nil || failure != nil {
+				return fmt.Errorf("no deletion: %v, %v", err, failure)
+			}
+			deleted, failure := admin.DeleteRecords(t.Context(), ends.Offsets())
+			return cmp.Or(failure, deleted.Error())
+		})
+	})
+	for _, line := range commandsIn(w.awaitWarning("set retention.ms=-1 there")) {
+		if line == "millstream iceberg rm" {
+			line += " " + w.sink + ".shop_public_items --yes"
+		}
+		w.command(line)
+	}
+	d.awaitTable("items")
+	path := "/connectors/" + w.sink + "/offsets"
+	w.whileStopped(func() { w.mustCall("PATCH", path, json.RawMessage(w.mustCall("GET", path, nil))) })
+	d.run("INSERT INTO items VALUES (3)")
+	d.awaitTable("items")
+	w.awaitNoWarning()
 }
 
 // Goal: the records that wait for their commit outlast their topic. Method: no commit would be due before the test's deadline.

@@ -183,7 +183,7 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 			"leave truncations out")
 	}
 	t.Truncate()
-	t.copyDeletions() // the task decides whether the truncation covers them
+	t.copyWarnings() // the task decides whether the truncation covers them
 	t.Ledger.Emptied = append(t.Ledger.Emptied, t.sink.formerTopics(t.Name, t.topics, &t.Ledger)...)
 	clear(t.untyped)
 	clear(t.searched)

@@ -45,6 +45,7 @@ type gap struct {
 	from, to  record.Offset
 	isCertain bool
 	isSkipped bool // it begins before the passage
+	isDeleted bool // and the partition no longer had its records then
 }
 
 // comparison is the result of comparing a table with the passages of a topic.
@@ -113,7 +114,8 @@ func (s *sink) compare(name iceberg.Name, ledger *table.Ledger, from *topic) (c 
 			end = since
 		}
 		if isSkipped := end < passed.start.Offset && passed.since(r.id) <= passed.start.Offset; end < since {
-			c.gaps = append(c.gaps, gap{p.Number, end, since, r.isTotal && has <= end && !isSkipped, isSkipped})
+			isDeleted := isSkipped && !passed.start.IsLate
+			c.gaps = append(c.gaps, gap{p.Number, end, since, r.isTotal && has <= end && !isSkipped, isSkipped, isDeleted})
 		}
 		c.routes[p] = append(routes[max(len(routes)+1-maxTableRoutes, 0):], table.Route{ID: r.id, IsTotal: r.isTotal, End: int64(since)})
 	}
@@ -178,8 +180,11 @@ func (t *target) adopt(from *topic, c comparison) {
 	if more := len(places) - maxNamedGaps; more > 0 {
 		places = append(places[:maxNamedGaps], fmt.Sprintf("in %d more", more))
 	}
-	where := strings.Join(places, ", ")
-	t.Ledger.Warn(subject, fmt.Sprintf("%s the records of topic %s %s, %s: %s", verb, from.name, where, cause, rebuildWords))
+	where, remedy := strings.Join(places, ", "), rebuildWords
+	if !slices.ContainsFunc(c.gaps, func(g gap) bool { return !g.isDeleted }) {
+		cause, remedy = "which retention or a trim has deleted", "send them again if you have them"
+	}
+	t.Ledger.Warn(subject, fmt.Sprintf("%s the records of topic %s %s, %s: %s", verb, from.name, where, cause, remedy))
 }
 
 // gapSubject differs for each gap, since the user may have accepted an earlier one.

@@ -204,7 +204,10 @@ func TestGapOutlastsSettingOfOffsets(t *testing.T) {
 				}
 				a.deliver(w.routedRow(0, 4, "orders"))
 				a = a.restart(c.usual...)
-				if warning := a.expectOf("orders", c.want); c.want != "" {
+				warning := a.expectOf("orders", c.want)
+				if canRebuild := c.want != "" && c.isLate; strings.Contains(warning, rebuildWords) != canRebuild {
+					t.Errorf("the advice in %q", warning)
+				} else if canRebuild {
 					a.followAdvice(warning)
 					a = a.restart(c.usual...)
 					a.deliver(w.routedRow(0, 1, "orders"), w.routedRow(1, 3, "orders"))

@@ -211,7 +211,7 @@ func (s *sink) isNotable(ledger table.Ledger, topics []string) bool {
 		hasWarnings = hasWarnings || !strings.HasPrefix(subject, subjectSharedGap) || s.isSharedAndShown(subject)
 	}
 	for _, name := range topics {
-		if from := s.topics[name]; from != nil && (hasWarnings || from.lacksRecords) {
+		if from := s.topics[name]; from != nil && (hasWarnings || from.gapCause != "") {
 			return true
 		}
 	}

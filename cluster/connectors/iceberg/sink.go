@@ -74,9 +74,9 @@ type topic struct {
 	routes     []route
 	isRerouted bool // the sink has passed or skipped records without one of those
 
-	copySubject  string // of the present readings
-	lacksRecords bool   // the task warns of deleted ones; see deleted_records.go
-	isAccepted   bool   // before this task attempt, a user has set its offsets unchanged, and moved none
+	copySubject string // of the present readings
+	gapCause    string // of the task's lasting warnings; see task_warnings.go
+	isAccepted  bool   // before this task attempt, a user has set its offsets unchanged, and moved none
 }
 
 var (
@@ -126,7 +126,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	s.reach = newReach(c, s.router)
 	s.reach.follow(s.services.Inputs(s.task.Count))
 	s.beginRoutes(parts)
-	s.beginDeletions()
+	s.beginCopies()
 	s.beginSearch()
 	if err := s.openKnown(ctx); err != nil {
 		return err

@@ -95,7 +95,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	t.wasDropped = t.isUnwritten() && s.hasSurelyFed(name)
 	t.resume()
 	t.checkRoutes()
-	t.resumeDeletions()
+	t.resumeCopies()
 	t.mustStore = t.mustStore || !maps.Equal(known, t.Ledger.Warnings)
 	if !t.decided { // any other is maintained at once, since it may have no room for a commit until snapshots expire
 		t.rest()
@@ -193,7 +193,7 @@ func (t *target) write(ctx context.Context, records []connect.Record) error {
 // hold notes a partition's first record since the last commit.
 func (t *target) hold(at *progress, first record.Offset) {
 	if t.Ledger.Snapshot == 0 {
-		t.copyDeletions()
+		t.copyWarnings()
 	}
 	at.isHeld, at.first = true, first
 	t.Ledger.Emptied = slices.DeleteFunc(t.Ledger.Emptied, func(name string) bool { return name == at.topic.name })

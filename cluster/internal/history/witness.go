@@ -41,10 +41,10 @@ type LateStarter interface {
 	Starts(map[connect.Partition]Start)
 }
 
-// GapKeeper is a connect.Holder whose target keeps a copy of the task's warning of deleted records, which ends with the offsets.
+// GapKeeper is a connect.Holder whose target keeps a copy of the task's lasting warnings, which end with the offsets.
 type GapKeeper interface {
-	// Gaps is called before each Held with the topics that have that warning. It does no I/O.
-	Gaps(topics []string)
+	// Gaps is called before each Held with the causes of those warnings, by topic. It does no I/O.
+	Gaps(causes map[string]string)
 }
 
 // Start is where a sink continues in a partition.

@@ -435,3 +435,15 @@ func TestIncidentsGiveWayToReceipt(t *testing.T) {
 		t.Errorf("%d characters, %d warnings, the newest is stored: %v", size, len(k.earlierIncidents()), hasNewest)
 	}
 }
+
+// Goal: a history.GapKeeper learns each cause once, whichever partitions have it.
+func TestGapCauses(t *testing.T) {
+	a, b := &placement.Topic{Name: "a"}, &placement.Topic{Name: "b"}
+	k := &sink{taskEnv: &taskEnv{}, parts: []*part{{topic: a}, {topic: a}, {topic: b}}}
+	k.parts[0].overtaken, k.parts[0].lacksDeletes, k.parts[1].hasReturned = true, true, true
+	const want = "retention or a trim may have deleted records of topic a before the sink read them; " +
+		"tombstones of topic a may have expired before the sink read them"
+	if causes := k.gapCauses(k.gapRemedies()); len(causes) != 1 || causes["a"] != want {
+		t.Errorf("%q", causes)
+	}
+}

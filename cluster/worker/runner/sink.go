@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -262,7 +261,7 @@ func (k *sink) reassigned() error {
 func (k *sink) settle() error {
 	remedies := k.gapRemedies()
 	if keeper, ok := k.plugin.(history.GapKeeper); ok {
-		keeper.Gaps(slices.Collect(maps.Keys(remedies)))
+		keeper.Gaps(k.gapCauses(remedies))
 	}
 	var held map[connect.Partition]record.Offset
 	if h, ok := k.plugin.(connect.Holder); ok {

@@ -18,9 +18,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/capturestate"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -193,7 +195,7 @@ func (k *sink) gapRemedies() map[string]string {
 	for _, p := range k.parts {
 		topic := p.topic.Name
 		if g := k.gaps[topic]; p.missed > 0 && g != nil && g.Captured {
-			remedies[topic] = "set retention.ms=-1 there, " + g.remedy()
+			remedies[topic] = "set retention.ms=-1 there, " + g.remedy(k.emptySteps(topic))
 		} else if p.overtaken && remedies[topic] == "" {
 			remedies[topic] = "raise the topic's retention, and send those records again if you have them. Then " + acceptSteps
 		}
@@ -214,9 +216,34 @@ func (k *sink) gapWarnings(remedies map[string]string) (all []string) {
 	return all
 }
 
+// gapCauses is for a history.GapKeeper. It also covers the lasting warnings of tombstoneWarnings and filterWarnings.
+func (k *sink) gapCauses(remedies map[string]string) map[string]string {
+	causes := map[string]string{}
+	for _, p := range k.parts {
+		name := p.topic.Name
+		addIf := func(isDue bool, format string) {
+			if isDue && !strings.Contains(causes[name], fmt.Sprintf(format, name)) {
+				causes[name] = strings.TrimPrefix(causes[name]+"; "+fmt.Sprintf(format, name), "; ")
+			}
+		}
+		addIf(remedies[name] != "", "retention or a trim may have deleted records of topic %s before the sink read them")
+		addIf(p.lacksDeletes || p.hasReturned, "tombstones of topic %s may have expired before the sink read them")
+		addIf(p.filtered && k.warnsOfFiltered(p), "a transform has dropped updates or deletions of topic %s")
+	}
+	return causes
+}
+
+// emptySteps spells it out for Iceberg, whose task fails at a dropped table unless its offsets are reset.
+func (k *sink) emptySteps(topic string) string {
+	if k.Plugin.Name == iceberg.SinkName {
+		return "empty the target (" + RebuildAdvice(k.Plugin.Name, k.name, topic) + ")"
+	}
+	return "empty the target"
+}
+
 const acceptSteps = "stop the sink, and set its offsets of the topic unchanged, which accepts the target as it is"
 
-func (g *gappedTopic) remedy() string {
+func (g *gappedTopic) remedy(empty string) string {
 	snapshot := "have its source take a snapshot of each table in the topic"
 	switch {
 	case g.Polled:
@@ -227,8 +254,8 @@ func (g *gappedTopic) remedy() string {
 		snapshot += ", the first one with a truncation"
 	}
 	if g.KeepsRows {
-		return "empty the target, and " + snapshot + ". Then " + acceptSteps
+		return empty + ", and " + snapshot + ". Then " + acceptSteps
 	}
-	return "and " + snapshot + "; the truncation ends this warning. If the source writes none, empty the target before the snapshot, " +
+	return "and " + snapshot + "; the truncation ends this warning. If the source writes none, " + empty + " before the snapshot, " +
 		acceptSteps
 }

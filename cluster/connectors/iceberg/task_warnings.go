@@ -1,7 +1,7 @@
 package iceberg
 
-// The task warns of records that were deleted before the sink read them, and stores that with the topic's offsets. Those end with the
-// topic, or with a reset, while the tables still lack the rows. So each table of the topic gets a copy of the warning:
+// The task warns of records that were deleted before the sink read them, or that a transform has dropped, and stores that with the topic's
+// offsets. Those end with the topic, or with a reset, while the tables stay wrong. So each table of the topic gets a copy of the warning:
 //
 //	the task's warning                          the table's copy
 //	is shown                                    is hidden
@@ -13,18 +13,18 @@ package iceberg
 
 import (
 	"fmt"
-	"slices"
+	"maps"
 	"strings"
 )
 
 // These are stored, with a topic's ID and a digest of its readings after them. A copy that a later reading of the same topic
 // shows gets the second, so that the acceptance of a later warning leaves it.
 const (
-	subjectCopy    = subjectSharedGap + "copy "
-	subjectDeleted = subjectSharedGap + "deleted "
+	subjectCopy  = subjectSharedGap + "copy "
+	subjectShown = subjectSharedGap + "shown "
 )
 
-func (s *sink) beginDeletions() {
+func (s *sink) beginCopies() {
 	s.hiddenCopies = map[string]bool{}
 	for _, from := range s.topics {
 		var readings []string
@@ -37,20 +37,19 @@ func (s *sink) beginDeletions() {
 }
 
 // Gaps implements history.GapKeeper.
-func (s *sink) Gaps(topics []string) {
+func (s *sink) Gaps(causes map[string]string) {
 	for _, from := range s.topics {
-		if slices.Contains(topics, from.name) == from.lacksRecords {
+		if causes[from.name] == from.gapCause {
 			continue
 		}
-		from.lacksRecords = !from.lacksRecords
+		from.gapCause = causes[from.name]
 		for _, t := range s.targets {
-			before := len(t.Ledger.Warnings)
-			if from.lacksRecords {
-				t.copyDeletion(from)
-			} else {
+			before := maps.Clone(t.Ledger.Warnings)
+			if from.gapCause == "" {
 				delete(t.Ledger.Warnings, from.copySubject)
 			}
-			t.mustStore = t.mustStore || len(t.Ledger.Warnings) != before
+			t.copyWarning(from)
+			t.mustStore = t.mustStore || !maps.Equal(before, t.Ledger.Warnings)
 		}
 		for i := range s.idle.queue {
 			s.idle.queue[i].due = s.task.Now()
@@ -58,34 +57,34 @@ func (s *sink) Gaps(topics []string) {
 	}
 }
 
-// resumeDeletions is for a table that was just opened.
-func (t *target) resumeDeletions() {
+// resumeCopies is for a table that was just opened.
+func (t *target) resumeCopies() {
 	for _, from := range t.sink.topics {
 		for subject, text := range t.Ledger.Warnings {
 			if subject == from.copySubject || !strings.HasPrefix(subject, subjectCopy+from.ID) {
 				continue
 			}
 			if delete(t.Ledger.Warnings, subject); !from.isAccepted {
-				t.Ledger.Warn(subjectDeleted+strings.TrimPrefix(subject, subjectCopy), text)
+				t.Ledger.Warn(subjectShown+strings.TrimPrefix(subject, subjectCopy), text)
 			}
 		}
 	}
-	t.copyDeletions()
+	t.copyWarnings()
 }
 
-func (t *target) copyDeletions() {
+func (t *target) copyWarnings() {
 	for _, from := range t.sink.topics {
-		t.copyDeletion(from)
+		t.copyWarning(from)
 	}
 }
 
-// copyDeletion spares a table that the sink has never written, which gets the copy with its first row.
-func (t *target) copyDeletion(from *topic) {
-	if !from.lacksRecords || t.lost != nil || t.Ledger.Snapshot == 0 && !t.IsDirty() {
+// copyWarning spares a table that the sink has never written, which gets the copy with its first row.
+func (t *target) copyWarning(from *topic) {
+	if from.gapCause == "" || t.lost != nil || t.Ledger.Snapshot == 0 && !t.IsDirty() {
 		return
 	}
 	if _, leads := from.routeTo(t.Name); leads {
-		t.Ledger.Warn(from.copySubject, fmt.Sprintf("may lack rows or keep deleted ones: retention or a trim may have deleted "+
-			"records of topic %s before the sink read them. Send those again if you have them", from.name))
+		delete(t.Ledger.Warnings, from.copySubject) // it may have fewer causes
+		t.Ledger.Warn(from.copySubject, "may lack rows or keep stale ones: "+from.gapCause+". Send those again if you have them")
 	}
 }

@@ -47,7 +47,11 @@ func (w *world) recreateTopic() {
 // settle is the runner's tick, at which it warns of deleted records of some topics. No time passes.
 func (a *attempt) settle(topics ...string) {
 	a.w.t.Helper()
-	a.Gaps(topics)
+	causes := map[string]string{}
+	for _, name := range topics {
+		causes[name] = "a trim has " + deletedWords
+	}
+	a.Gaps(causes)
 	_, err := a.Held(a.w.t.Context())
 	must(a.w.t, err)
 }
@@ -158,7 +162,7 @@ func TestDeletedRecordsOfNewPartition(t *testing.T) {
 	a.deliver(w.record(0, "", `{"n":1}`))
 	delete(w.receipts, added)
 	w.starts[added] = history.Start{Offset: 5}
-	a.restart().expectWarning("between offsets 0 and 4 of partition 2")
+	a.restart().expectWarning("between offsets 0 and 4 of partition 2, which retention or a trim has deleted")
 }
 
 // Goal: the warning about records that a user has skipped outlasts their topic, although no record follows.
