@@ -18,7 +18,7 @@ import (
 // refillOf returns runner.Attempt.Refill.
 func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic) runner.Refill {
 	return func(ctx context.Context, t *placement.Topic) runner.Refill {
-		refill := runner.Refill{KeepsRows: sink.mayKeepTruncatedRows()}
+		refill := runner.Refill{KeepsRows: sink.mayKeepTruncatedRows(), HasHistory: sink.keepsHistory()}
 		l := w.captureListing(ctx, []string{t.Name}, func(d *defined) bool { return w.capturesChanges(d) || capturestate.Flushes(d.Plugin) })
 		tables := slices.DeleteFunc(slices.Clone(l.tables), func(table capturestate.Table) bool { return table.Topic != t.Name })
 		allNamed, polled := true, false
@@ -40,6 +40,7 @@ func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic)
 			return d != nil && d.hasTransform(routesOutbox) && !d.namesTopic(t.Name)
 		})
 		refill.Captured, refill.Polled, refill.KeepsRows = len(tables) > 0 || polled, polled, refill.KeepsRows || polled
+		refill.HasHistory = refill.HasHistory || polled && sink.Plugin == iceberg.SinkName // it appends such rows by default
 		if allNamed {
 			refill.Command = strings.Join(capturestate.RefillCommands(t.Name, t.Config.Compact, !refill.KeepsRows, tables), " && ")
 		}
@@ -47,17 +48,24 @@ func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic)
 	}
 }
 
-// mayKeepTruncatedRows reports whether a truncation in a sink's topic may neither empty its target nor be passed on as a record.
+// keepsHistory reports whether a sink's tables keep earlier rows that neither a truncation removes nor a snapshot brings back.
+func (d *defined) keepsHistory() bool {
+	hasDatedTables := d.hasTransform(func(kind string) bool { return strings.HasSuffix(kind, "TimestampRouter") })
+	if d.Plugin == iceberg.SinkName {
+		return hasDatedTables || strings.EqualFold(d.Config["mode"], "append") || d.Config["iceberg.tables.route-field"] != ""
+	}
+	return hasDatedTables && d.Plugin == "sql-sink"
+}
+
+// mayKeepTruncatedRows reports whether a truncation in a sink's topic may neither empty its target nor reach a log as a record.
 func (d *defined) mayKeepTruncatedRows() bool {
-	hasDatedTables := d.hasTransform(func(kind string) bool { return strings.HasSuffix(kind, "TimestampRouter") }) // it reaches only one
-	emptiesTables := strings.EqualFold(d.Config["truncate.enabled"], "true") && !hasDatedTables
 	switch {
-	case d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
+	case d.keepsHistory() || d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
 		return true
 	case d.Plugin == iceberg.SinkName:
-		return !emptiesTables || strings.EqualFold(d.Config["mode"], "append") || d.Config["iceberg.tables.route-field"] != ""
+		return !strings.EqualFold(d.Config["truncate.enabled"], "true")
 	case d.Plugin == "sql-sink":
-		return !emptiesTables || strings.EqualFold(d.Config["delete.enabled"], "false")
+		return !strings.EqualFold(d.Config["truncate.enabled"], "true") || strings.EqualFold(d.Config["delete.enabled"], "false")
 	}
 	return slices.Contains([]string{"opensearch-sink", "mongodb-sink", "redis-sink"}, d.Plugin)
 }

@@ -6,24 +6,24 @@ import (
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
 
-// Goal: a truncation ends the warning of deleted records only where it empties every table of the topic.
+// Goal: a truncation ends the warning of deleted records only where it empties every table of the topic. No history is to be emptied.
 func TestWhichSinksKeepTruncatedRows(t *testing.T) {
 	for _, c := range []struct {
 		plugin, key, value string
-		keeps              bool
+		keeps, hasHistory  bool
 	}{
-		{iceberg.SinkName, "transforms.t.type", "RegexRouter", false},
-		{iceberg.SinkName, "transforms.t.type", "TimestampRouter", true},
-		{iceberg.SinkName, "mode", "append", true},
-		{iceberg.SinkName, "iceberg.tables.route-field", "to", true},
-		{iceberg.SinkName, "truncate.enabled", "false", true},
-		{"sql-sink", "transforms.t.type", "RegexRouter", false},
-		{"sql-sink", "transforms.t.type", "TimestampRouter", true},
-		{"kafka-sink", "transforms.t.type", "TimestampRouter", false},
+		{iceberg.SinkName, "transforms.t.type", "RegexRouter", false, false},
+		{iceberg.SinkName, "transforms.t.type", "TimestampRouter", true, true},
+		{iceberg.SinkName, "mode", "append", true, true},
+		{iceberg.SinkName, "iceberg.tables.route-field", "to", true, true},
+		{iceberg.SinkName, "truncate.enabled", "false", true, false},
+		{"sql-sink", "transforms.t.type", "RegexRouter", false, false},
+		{"sql-sink", "transforms.t.type", "TimestampRouter", true, true},
+		{"kafka-sink", "transforms.t.type", "TimestampRouter", false, false},
 	} {
 		d := &defined{}
 		d.Plugin, d.Config = c.plugin, map[string]string{"truncate.enabled": "true", "transforms": "t", "transforms.t.type": "InsertHeader"}
-		if d.Config[c.key] = c.value; d.mayKeepTruncatedRows() != c.keeps {
+		if d.Config[c.key] = c.value; d.mayKeepTruncatedRows() != c.keeps || d.keepsHistory() != c.hasHistory {
 			t.Errorf("%+v", c)
 		}
 	}

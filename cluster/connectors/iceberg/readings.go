@@ -97,14 +97,21 @@ func (t *target) replaceFormerTopics() {
 			continue
 		}
 		if t.Ledger.Upsert && !t.IsEmpty() {
-			t.Ledger.Warn("topic "+now.ID, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again, and "+
+			t.warnOfTopic("", now, fmt.Sprintf("still has the rows of a former topic %s, which was deleted and created again, and "+
 				"lacks any records that were deleted unread: if the former rows should go, %s", name, rebuildWords))
 		} else {
-			t.Ledger.Warn(subjectSharedGap+"topic "+now.ID, fmt.Sprintf("may lack rows: topic %s was deleted and created again, and the sink "+
+			t.warnOfTopic(subjectSharedGap, now, fmt.Sprintf("may lack rows: topic %s was deleted and created again, and the sink "+
 				"cannot tell whether it has read all records of both. Send missing ones again if you have them", name))
 		}
 		t.beginTopic(now)
 	}
+}
+
+// warnOfTopic replaces the warning about an earlier recreation, so that a topic that is created each night does not fill the Ledger.
+func (t *target) warnOfTopic(prefix string, now *topic, text string) {
+	prefix += "topic " + now.name + " "
+	maps.DeleteFunc(t.Ledger.Warnings, func(subject, _ string) bool { return strings.HasPrefix(subject, prefix) })
+	t.Ledger.Warn(prefix+now.ID, text)
 }
 
 // beginTopic replaces the offsets of a former topic with empty ones. They show a gap, or a further topic, also if no record has come.

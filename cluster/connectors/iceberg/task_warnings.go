@@ -5,8 +5,8 @@ package iceberg
 //
 //	the task's warning                          the table's copy
 //	is shown                                    is hidden
-//	is accepted, or ended by a truncation       is removed
-//	ends with the reading, in any other way     is shown
+//	ends by unchanged offsets or a truncation   is removed
+//	ends in any other way                       is shown, once the reading has ended
 //
 // The copy's subject names the readings, which tells the first case from the last. A table that is not open gets the copy at its turn;
 // see idle_tables.go.

@@ -250,3 +250,39 @@ func TestWarningWaitsForRoom(t *testing.T) {
 	w.recreateTopic()
 	a.restart(settings...).expectWarnings(deletedWords, recreatedWords)
 }
+
+// Goal: a topic that is created again and again takes one place among a table's warnings.
+func TestRecreationsLeaveRoom(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.record(0, "", `{"n":1}`))
+	var settings []string
+	for range 3 {
+		w.recreateTopic()
+		a = a.restart(settings...)
+		a.settle()
+		a.expectWarning(recreatedWords)
+		settings = a.acceptingAll()
+	}
+	if stored := a.targets[orders].Ledger.Warnings; len(stored) != 1 {
+		t.Errorf("stored: %q", stored)
+	}
+}
+
+// Goal: to accept that a table has no room for further warnings hides none that comes later.
+func TestWarningsWithoutRoom(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.record(0, "", `{"n":1}`))
+	ledger := &a.targets[orders].Ledger
+	for n := range 60 {
+		ledger.Warn(fmt.Sprint(n), "differs")
+	}
+	a.task.Config[keyDismissed] = a.acceptingAll()[1]
+	ledger.Warn("59", "differs")
+	a.expectWarning("")
+	for _, subject := range []string{"60", "59"} {
+		ledger.Warn(subject, "differs")
+		a.expectWarning("more than the 50 warnings")
+	}
+}

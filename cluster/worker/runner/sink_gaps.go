@@ -42,11 +42,12 @@ const (
 
 // Refill is what the cluster's connectors tell about a topic in which a sink has missed records.
 type Refill struct {
-	Captured  bool   // one of them captures a table into it
-	Polled    bool   // that is sql-source, which takes no snapshots
-	Events    bool   // that table is an outbox, so the records are events, and no rows
-	KeepsRows bool   // the sink may leave its target as it is at a truncation
-	Command   string // takes a snapshot, which begins with a truncation unless KeepsRows; "" if it is unknown
+	Captured   bool   // one of them captures a table into it
+	Polled     bool   // that is sql-source, which takes no snapshots
+	Events     bool   // that table is an outbox, so the records are events, and no rows
+	KeepsRows  bool   // the sink may leave its target as it is at a truncation
+	HasHistory bool   // the target may have earlier rows that no snapshot brings back, so it must not be emptied
+	Command    string // takes a snapshot, which begins with a truncation unless KeepsRows; "" if it is unknown
 }
 
 // gappedTopic is what a sink has learned of such a topic.
@@ -233,7 +234,7 @@ func (k *sink) gapCauses(remedies map[string]string) map[string]string {
 	return causes
 }
 
-// emptySteps spells it out for Iceberg, whose task fails at a dropped table unless its offsets are reset.
+// emptySteps spells it out for Iceberg, which fails or warns if a table is dropped without a reset.
 func (k *sink) emptySteps(topic string) string {
 	if k.Plugin.Name == iceberg.SinkName {
 		return "empty the target (" + RebuildAdvice(k.Plugin.Name, k.name, topic) + ")"
@@ -252,6 +253,9 @@ func (g *gappedTopic) remedy(empty string) string {
 		snapshot = "run `" + g.Command + "`"
 	case !g.KeepsRows:
 		snapshot += ", the first one with a truncation"
+	}
+	if g.HasHistory {
+		return "and if the target should get every present row again, also those that it has, " + snapshot + ". Then " + acceptSteps
 	}
 	if g.KeepsRows {
 		return empty + ", and " + snapshot + ". Then " + acceptSteps

@@ -3,6 +3,7 @@ package table
 import (
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -85,9 +86,27 @@ func (l *Ledger) Warn(subject, text string) {
 	case len(l.Warnings) < maxWarnings:
 		l.Warnings[subject] = text
 	default:
-		l.Warnings["more"] = fmt.Sprintf("has more than the %d warnings that it can store, so it may differ from its source in other ways",
-			maxWarnings)
+		l.warnOfMore(crc32.ChecksumIEEE([]byte(subject)))
 	}
+}
+
+// moreForm is the subject of the warning that stands for those without room: how often it has changed, and a checksum of the last one.
+const moreForm = "more %d %x"
+
+// warnOfMore changes that subject for each further warning, since the user may have accepted the earlier ones.
+func (l *Ledger) warnOfMore(checksum uint32) {
+	var changes, last uint32
+	for subject := range l.Warnings {
+		if _, err := fmt.Sscanf(subject, moreForm, &changes, &last); err == nil {
+			delete(l.Warnings, subject)
+			break
+		}
+	}
+	if last != checksum {
+		changes++
+	}
+	l.Warnings[fmt.Sprintf(moreForm, changes, checksum)] = fmt.Sprintf("has more than the %d warnings that it can store, so it may differ "+
+		"from its source in other ways", maxWarnings)
 }
 
 // ledgerOf returns an empty Ledger, with Version 0, for a table that the sink has never written.
