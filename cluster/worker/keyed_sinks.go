@@ -2,6 +2,7 @@ package worker
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -36,4 +37,20 @@ var filteredKey = connect.Key{
 func (s *setup) warnsOfFiltered(topic string) bool {
 	isKeyed, isKnown := keyedSinks[s.plugin.Name]
 	return s.config[runner.FilteredKey] != "accept" && (!isKnown || isKeyed(s.config, topic))
+}
+
+// upserts returns runner.Attempt.Upserts.
+func (s *setup) upserts() bool {
+	switch c := s.config; s.plugin.Name {
+	case "sql-sink":
+		return c["insert.mode"] == "upsert" || c["insert.mode"] == "update" || strings.HasPrefix(c["pk.mode"], "record_")
+	case "iceberg-sink":
+		for key, value := range c {
+			if strings.HasSuffix(key, "id-columns") && value != "" {
+				return true
+			}
+		}
+		return c["mode"] == "upsert"
+	}
+	return false
 }

@@ -63,11 +63,19 @@ func (d *defined) mayKeepTruncatedRows() bool {
 	case d.keepsHistory() || d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
 		return true
 	case d.Plugin == iceberg.SinkName:
-		return !strings.EqualFold(d.Config["truncate.enabled"], "true")
+		return !strings.EqualFold(d.Config["truncate.enabled"], "true") || d.mayShareTables()
 	case d.Plugin == "sql-sink":
 		return !strings.EqualFold(d.Config["truncate.enabled"], "true") || strings.EqualFold(d.Config["delete.enabled"], "false")
 	}
 	return slices.Contains([]string{"opensearch-sink", "mongodb-sink", "redis-sink"}, d.Plugin)
+}
+
+// mayShareTables is for an Iceberg sink. A truncation in one topic would then remove the rows of others.
+func (d *defined) mayShareTables() bool {
+	c := connect.Config(d.Config)
+	hasOneName := slices.ContainsFunc(c.List("iceberg.tables"), func(name string) bool { return !strings.Contains(name, "${topic}") })
+	isRenamed := d.hasTransform(func(kind string) bool { return strings.HasSuffix(kind, "RegexRouter") })
+	return len(c.List("topics")) != 1 && (hasOneName || isRenamed)
 }
 
 // passingTransform matches the types of transforms that are known to pass a truncation on.

@@ -14,6 +14,7 @@ func TestWhichSinksKeepTruncatedRows(t *testing.T) {
 	}{
 		{iceberg.SinkName, "transforms.t.type", "RegexRouter", false, false},
 		{iceberg.SinkName, "transforms.t.type", "TimestampRouter", true, true},
+		{iceberg.SinkName, "topics", "a,b", true, false},
 		{iceberg.SinkName, "mode", "append", true, true},
 		{iceberg.SinkName, "iceberg.tables.route-field", "to", true, true},
 		{iceberg.SinkName, "truncate.enabled", "false", true, false},
@@ -22,7 +23,9 @@ func TestWhichSinksKeepTruncatedRows(t *testing.T) {
 		{"kafka-sink", "transforms.t.type", "TimestampRouter", false, false},
 	} {
 		d := &defined{}
-		d.Plugin, d.Config = c.plugin, map[string]string{"truncate.enabled": "true", "transforms": "t", "transforms.t.type": "InsertHeader"}
+		d.Plugin, d.Config = c.plugin, map[string]string{
+			"topics": "a", "iceberg.tables": "all", "truncate.enabled": "true", "transforms": "t", "transforms.t.type": "InsertHeader",
+		}
 		if d.Config[c.key] = c.value; d.mayKeepTruncatedRows() != c.keeps || d.keepsHistory() != c.hasHistory {
 			t.Errorf("%+v", c)
 		}

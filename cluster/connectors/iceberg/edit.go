@@ -187,12 +187,13 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 	t.Ledger.Emptied = append(t.Ledger.Emptied, t.sink.formerTopics(t.Name, t.topics, &t.Ledger)...)
 	clear(t.untyped)
 	clear(t.searched)
+	place := fmt.Sprintf("%08x", digest(e.topic.ID, e.Place.Number, e.Place.Offset)) // the user may have accepted an earlier truncation
 	if e.topic.hint = (hint{}); e.topic.Partitions > 1 && e.sequence.At == (connect.Mark{}) {
-		t.Ledger.Warn("order", "was emptied in no order with the other partitions of its topic, so it may differ from its source")
+		t.Ledger.Warn("order "+place, "was emptied in no order with the other partitions of its topic, so it may differ from its source")
 	}
 	if others := slices.DeleteFunc(slices.Clone(t.topics), func(name string) bool { return name == e.topic.name }); len(others) > 0 {
-		t.Ledger.Warn("shared", fmt.Sprintf("was emptied by a truncation in topic %s, and so lacks the earlier rows of %.200s", e.topic.name,
-			strings.Join(others, ", ")))
+		t.Ledger.Warn("shared "+place, fmt.Sprintf("was emptied by a truncation in topic %s, and so lacks the earlier rows of %.200s: take a "+
+			"snapshot of those without a truncation and accept this, or %s", e.topic.name, strings.Join(others, ", "), rebuildWords))
 	}
 	return true, t.dropHistory()
 }

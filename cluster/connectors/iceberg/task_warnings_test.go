@@ -286,3 +286,18 @@ func TestWarningsWithoutRoom(t *testing.T) {
 		a.expectWarning("more than the 50 warnings")
 	}
 }
+
+// Goal: each truncation of a table that two topics feed has to be accepted anew.
+func TestTruncationsOfSharedTable(t *testing.T) {
+	w, settings := newWorld(t), []string{keyTables, "orders", keyTruncate, "true"}
+	w.inputs, w.info.Partitions = map[string]int{"orders": 0, "other": 0}, 1
+	a := w.start(settings...)
+	a.deliver(w.insert(`{"id":1}`, `{"id":1}`))
+	w.switchTo("other")
+	for range 2 {
+		a = a.restart(settings...)
+		a.deliver(w.insert(`{"id":2}`, `{"id":2}`), w.change("t", "", "null", "null"))
+		a.expectWarning("lacks the earlier rows of orders")
+		settings = a.accepting(settings, false)
+	}
+}

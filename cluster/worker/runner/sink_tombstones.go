@@ -304,12 +304,12 @@ func (k *sink) checkCompactedGap(p *part, at record.Offset) error {
 
 // RebuildAdvice says how to give a sink's target a new copy of some topics, and leave the others alone.
 func RebuildAdvice(plugin, connector string, topics ...string) string {
-	empty := "empty the topic's part of the target"
+	empty, others := "empty the topic's part of the target", ""
 	if plugin == iceberg.SinkName {
-		empty = "drop the topic's tables (`millstream iceberg rm`, or in their catalog)"
+		empty, others = "drop the topic's tables (`millstream iceberg rm`, or in their catalog)", ", with each other topic of those tables too,"
 	}
-	return fmt.Sprintf("run `millstream connect stop %s`, %s, and run `millstream connect offsets %[1]s --reset --topic %[3]s --yes` and "+
-		"`millstream connect resume %[1]s`", connector, empty, strings.Join(topics, " --topic "))
+	return fmt.Sprintf("run `millstream connect stop %s`, %s, and run `millstream connect offsets %[1]s --reset --topic %[3]s --yes`%[4]s "+
+		"and `millstream connect resume %[1]s`", connector, empty, strings.Join(topics, " --topic "), others)
 }
 
 func (k *sink) tombstoneWarnings() (all []string) {

@@ -79,7 +79,7 @@ func (k *sink) noteFiltered(f *fetched, op string, kept bool) {
 			p.filtered = last.wasFiltered
 		}
 	case kept || k.Chain.DroppedByName() || op == change.OpCreate || op == change.OpRead:
-	case op == change.OpTruncate || f.Key != nil && f.isChange(): // a row without an envelope may be an update
+	case op == change.OpTruncate || k.Upserts || f.Key != nil && (f.isChange() || p.topic.Config.Compact): // a plain row may be an update
 		p.filtered = true
 	}
 }

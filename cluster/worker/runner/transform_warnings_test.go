@@ -192,3 +192,24 @@ func TestWarningOfUnknownField(t *testing.T) {
 		t.Errorf("without the transform: %q", got)
 	}
 }
+
+// Goal: a dropped plain record or tombstone is a warning where it would have replaced a row, and only there.
+func TestSinkWarnsOfFilteredPlainRecords(t *testing.T) {
+	for _, c := range []struct {
+		policy, ops      string
+		upserts, isStale bool
+	}{{"compact", "u", false, true}, {"compact", "0", false, true}, {"delete", "u", true, true}, {"delete", "u0", false, false}} {
+		t.Run(c.policy+c.ops, func(t *testing.T) {
+			w := newWorld(t, 1, "cleanup.policy="+c.policy)
+			w.writeOperations(c.ops)
+			l := w.attempt(discarding)
+			l.Key, l.Value, l.Upserts, l.WarnsOfFiltered = text{}, text{}, c.upserts, func(string) bool { return true }
+			l.Transform = func(*connect.Record) (bool, error) { return false, nil }
+			running := w.start(l)
+			w.until("it has committed all", func() bool { return int(w.committed(l)) == len(c.ops) })
+			if w.must(running.stop()); warns(l, "a transform has dropped") != c.isStale {
+				t.Errorf("warnings %q", l.Progress.Status().Warnings)
+			}
+		})
+	}
+}
