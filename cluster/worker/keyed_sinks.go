@@ -39,18 +39,21 @@ func (s *setup) warnsOfFiltered(topic string) bool {
 	return s.config[runner.FilteredKey] != "accept" && (!isKnown || isKeyed(s.config, topic))
 }
 
-// upserts returns runner.Attempt.Upserts.
-func (s *setup) upserts() bool {
-	switch c := s.config; s.plugin.Name {
-	case "sql-sink":
-		return c["insert.mode"] == "upsert" || c["insert.mode"] == "update" || strings.HasPrefix(c["pk.mode"], "record_")
+// upserts implements runner.Attempt.Upserts. Iceberg appends unless its settings or the topic say otherwise, and what any sink
+// that is not listed here does with a plain record is unknown.
+func (s *setup) upserts(hasKey bool) bool {
+	switch s.plugin.Name {
+	case "sql-sink", "mongodb-sink": // the value may have the row's key
+		return true
+	case "opensearch-sink", "redis-sink":
+		return hasKey
 	case "iceberg-sink":
-		for key, value := range c {
+		for key, value := range s.config {
 			if strings.HasSuffix(key, "id-columns") && value != "" {
 				return true
 			}
 		}
-		return c["mode"] == "upsert"
+		return s.config["mode"] == "upsert"
 	}
 	return false
 }

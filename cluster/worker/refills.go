@@ -54,7 +54,7 @@ func (d *defined) keepsHistory() bool {
 	if d.Plugin == iceberg.SinkName {
 		return hasDatedTables || strings.EqualFold(d.Config["mode"], "append") || d.Config["iceberg.tables.route-field"] != ""
 	}
-	return hasDatedTables && d.Plugin == "sql-sink"
+	return d.Plugin == "sql-sink" && (hasDatedTables || !keyedSinks[d.Plugin](d.Config, ""))
 }
 
 // mayKeepTruncatedRows reports whether a truncation in a sink's topic may neither empty its target nor reach a log as a record.

@@ -20,6 +20,7 @@ func TestWhichSinksKeepTruncatedRows(t *testing.T) {
 		{iceberg.SinkName, "truncate.enabled", "false", true, false},
 		{"sql-sink", "transforms.t.type", "RegexRouter", false, false},
 		{"sql-sink", "transforms.t.type", "TimestampRouter", true, true},
+		{"sql-sink", "insert.mode", "insert", true, true},
 		{"kafka-sink", "transforms.t.type", "TimestampRouter", false, false},
 	} {
 		d := &defined{}

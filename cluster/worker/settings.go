@@ -319,7 +319,7 @@ func invalid(problems []connect.Problem) error {
 func (s *setup) attempt(port runner.Port, t connect.Task) runner.Attempt {
 	return runner.Attempt{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
-		Chain: s.chain, WarnsOfFiltered: s.warnsOfFiltered, Upserts: s.upserts(),
+		Chain: s.chain, WarnsOfFiltered: s.warnsOfFiltered, Upserts: s.upserts,
 		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},
 		Creation: s.creation, Scrub: s.scrub.text,
 	}

@@ -187,7 +187,8 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 	t.Ledger.Emptied = append(t.Ledger.Emptied, t.sink.formerTopics(t.Name, t.topics, &t.Ledger)...)
 	clear(t.untyped)
 	clear(t.searched)
-	place := fmt.Sprintf("%08x", digest(e.topic.ID, e.Place.Number, e.Place.Offset)) // the user may have accepted an earlier truncation
+	// The user may have accepted an earlier truncation, or this one in an earlier reading.
+	place := fmt.Sprintf("%08x", digest(t.sink.readings[e.Place.Partition], e.Place.Number, e.Place.Offset))
 	if e.topic.hint = (hint{}); e.topic.Partitions > 1 && e.sequence.At == (connect.Mark{}) {
 		t.Ledger.Warn("order "+place, "was emptied in no order with the other partitions of its topic, so it may differ from its source")
 	}

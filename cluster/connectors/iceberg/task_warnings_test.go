@@ -279,6 +279,7 @@ func TestWarningsWithoutRoom(t *testing.T) {
 		ledger.Warn(fmt.Sprint(n), "differs")
 	}
 	a.task.Config[keyDismissed] = a.acceptingAll()[1]
+	ledger.Warn("58", "differs")
 	ledger.Warn("59", "differs")
 	a.expectWarning("")
 	for _, subject := range []string{"60", "59"} {

@@ -65,8 +65,8 @@ type Attempt struct {
 	Copied func(context.Context, []*placement.Topic) bool
 	// WarnsOfFiltered reports whether a sink may keep the rows of a topic by key, and FilteredKey does not accept stale ones. It may be nil.
 	WarnsOfFiltered func(topic string) bool
-	// Upserts means that a sink's settings make any record replace a row, whatever its topic.
-	Upserts bool
+	// Upserts reports whether such a sink may replace a row with a plain record of a topic that is not compacted. It may be nil.
+	Upserts func(hasKey bool) bool
 	// Reading is like Copied for all topics that a sink opens.
 	Reading func(context.Context, []*placement.Topic) bool
 	// Unordered means that a sink's target keeps partitions apart, so that added partitions hold no record back.

@@ -237,7 +237,7 @@ func (k *sink) gapCauses(remedies map[string]string) map[string]string {
 // emptySteps spells it out for Iceberg, which fails or warns if a table is dropped without a reset.
 func (k *sink) emptySteps(topic string) string {
 	if k.Plugin.Name == iceberg.SinkName {
-		return "empty the target (" + RebuildAdvice(k.Plugin.Name, k.name, topic) + ")"
+		return "empty the target unless it is appended to (" + RebuildAdvice(k.Plugin.Name, k.name, topic) + ")"
 	}
 	return "empty the target"
 }

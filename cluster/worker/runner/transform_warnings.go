@@ -79,9 +79,15 @@ func (k *sink) noteFiltered(f *fetched, op string, kept bool) {
 			p.filtered = last.wasFiltered
 		}
 	case kept || k.Chain.DroppedByName() || op == change.OpCreate || op == change.OpRead:
-	case op == change.OpTruncate || k.Upserts || f.Key != nil && (f.isChange() || p.topic.Config.Compact): // a plain row may be an update
+	case op == change.OpTruncate || !p.filtered && k.mayReplaceRow(f):
 		p.filtered = true
 	}
+}
+
+// mayReplaceRow also holds for some records without an envelope.
+func (k *sink) mayReplaceRow(f *fetched) bool {
+	hasKey := f.Key != nil
+	return hasKey && (f.isChange() || f.part.topic.Config.Compact) || k.Upserts != nil && k.Upserts(hasKey)
 }
 
 func (k *sink) filterWarnings() (all []string) {

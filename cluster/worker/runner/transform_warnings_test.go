@@ -203,7 +203,8 @@ func TestSinkWarnsOfFilteredPlainRecords(t *testing.T) {
 			w := newWorld(t, 1, "cleanup.policy="+c.policy)
 			w.writeOperations(c.ops)
 			l := w.attempt(discarding)
-			l.Key, l.Value, l.Upserts, l.WarnsOfFiltered = text{}, text{}, c.upserts, func(string) bool { return true }
+			l.Key, l.Value, l.WarnsOfFiltered = text{}, text{}, func(string) bool { return true }
+			l.Upserts = func(bool) bool { return c.upserts }
 			l.Transform = func(*connect.Record) (bool, error) { return false, nil }
 			running := w.start(l)
 			w.until("it has committed all", func() bool { return int(w.committed(l)) == len(c.ops) })

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
@@ -41,6 +42,7 @@ type Ledger struct {
 
 	Offsets  map[string]Offset `json:"offsets,omitempty"`  // by TOPIC/PARTITION
 	Warnings map[string]string `json:"warnings,omitempty"` // by subject; a truncation ends them
+	Unstored []uint32          `json:"unstored,omitempty"` // checksums of the last subjects that had no room
 	Resets   int               `json:"resets,omitempty"`   // how often the sink has begun another reading
 }
 
@@ -76,8 +78,11 @@ func (l Ledger) Stamp() int64 { return max(l.StampMs, l.Sequence) }
 // SharedSubject begins the subject of a warning whose ID is the same in all tables.
 const SharedSubject = "shared gap: "
 
-// maxWarnings bounds the Ledger.
-const maxWarnings = 50
+// These bound the Ledger.
+const (
+	maxWarnings = 50
+	maxUnstored = 500
+)
 
 // Warn stores a warning with the next commit, unless its subject has one.
 func (l *Ledger) Warn(subject, text string) {
@@ -90,23 +95,20 @@ func (l *Ledger) Warn(subject, text string) {
 	}
 }
 
-// moreForm is the subject of the warning that stands for those without room: how often it has changed, and a checksum of the last one.
-const moreForm = "more %d %x"
-
-// warnOfMore changes that subject for each further warning, since the user may have accepted the earlier ones.
+// warnOfMore stands for the warnings without room. Each further one changes its subject, since the user may have accepted the others.
 func (l *Ledger) warnOfMore(checksum uint32) {
-	var changes, last uint32
-	for subject := range l.Warnings {
-		if _, err := fmt.Sscanf(subject, moreForm, &changes, &last); err == nil {
-			delete(l.Warnings, subject)
-			break
-		}
+	if !slices.Contains(l.Unstored, checksum) {
+		delete(l.Warnings, l.moreSubject())
+		l.Unstored = append(slices.Clone(l.Unstored[max(len(l.Unstored)+1-maxUnstored, 0):]), checksum)
+	} else if len(l.Warnings) > maxWarnings { // it is there
+		return
 	}
-	if last != checksum {
-		changes++
-	}
-	l.Warnings[fmt.Sprintf(moreForm, changes, checksum)] = fmt.Sprintf("has more than the %d warnings that it can store, so it may differ "+
-		"from its source in other ways", maxWarnings)
+	l.Warnings[l.moreSubject()] = fmt.Sprintf("has more than the %d warnings that it can store, so it may differ from its source in "+
+		"other ways", maxWarnings)
+}
+
+func (l *Ledger) moreSubject() string {
+	return fmt.Sprintf("more %08x", crc32.ChecksumIEEE(fmt.Append(nil, l.Unstored)))
 }
 
 // ledgerOf returns an empty Ledger, with Version 0, for a table that the sink has never written.

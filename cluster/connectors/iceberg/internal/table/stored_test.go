@@ -5,21 +5,28 @@ import (
 	"maps"
 	"os"
 	"reflect"
+	"strconv"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 )
 
-// Goal: the properties of a reset, a spared snapshot and a pending expiry keep their meaning. Method: the sample of their first format.
-func TestStoredProperties(t *testing.T) {
+func storedSample(t *testing.T, name string) *iceberg.Metadata {
+	t.Helper()
 	m := &iceberg.Metadata{}
-	sample, err := os.ReadFile("../../../../../tests/stored/testdata/iceberg-properties-1.json")
+	sample, err := os.ReadFile("../../../../../tests/stored/testdata/" + name)
 	if err == nil {
 		err = json.Unmarshal(sample, &m.Properties)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	return m
+}
+
+// Goal: the properties of a reset, a spared snapshot and a pending expiry keep their meaning. Method: the sample of their first format.
+func TestStoredProperties(t *testing.T) {
+	m := storedSample(t, "iceberg-properties-1.json")
 	l, err := ledgerOf(m)
 	if err != nil || l.Resets != 5 ||
 		!reflect.DeepEqual(l.Offsets["orders/0"], Offset{"id", "f", 3, 4, nil}) || l.String() != m.Properties[ledgerProperty] {
@@ -41,17 +48,22 @@ func TestStoredProperties(t *testing.T) {
 
 // Goal: a review and the columns of the last commit keep their meaning. Method: the sample of their first format.
 func TestStoredReview(t *testing.T) {
-	m := &iceberg.Metadata{CurrentSnapshotID: 9}
-	sample, err := os.ReadFile("../../../../../tests/stored/testdata/iceberg-review-1.json")
-	if err == nil {
-		err = json.Unmarshal(sample, &m.Properties)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := storedSample(t, "iceberg-review-1.json")
+	m.CurrentSnapshotID = 9
 	l := StoredLedger(m)
 	columns := columnsOf([]iceberg.Field{{ID: 1, Name: "s", Type: iceberg.Type{Fields: []iceberg.Field{{ID: 2, Name: "b"}}}}}, 2)
 	if got, want := reviewOf(m, l.Snapshot), (review{1, 9, true, true}); got != want || l.Columns != columns {
 		t.Errorf("the review is read as %+v, and the ledger as %s; the columns are %v", got, l, columns)
+	}
+}
+
+// Goal: a warning that had no room keeps the subject under which a user may have accepted it. Method: the sample of its first format.
+func TestStoredOverflow(t *testing.T) {
+	l := StoredLedger(storedSample(t, "iceberg-unstored-1.json"))
+	for n := range maxWarnings {
+		l.Warn(strconv.Itoa(n), "differs")
+	}
+	if l.Warn("raw", "differs"); l.Warnings["more b5332fad"] == "" || len(l.Unstored) != 1 {
+		t.Error(l)
 	}
 }
