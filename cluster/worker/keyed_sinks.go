@@ -2,7 +2,6 @@ package worker
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -39,21 +38,13 @@ func (s *setup) warnsOfFiltered(topic string) bool {
 	return s.config[runner.FilteredKey] != "accept" && (!isKnown || isKeyed(s.config, topic))
 }
 
-// upserts implements runner.Attempt.Upserts. Iceberg appends unless its settings or the topic say otherwise, and what any sink
-// that is not listed here does with a plain record is unknown.
+// upserts implements runner.Attempt.Upserts. What any other sink does with a plain record is unknown.
 func (s *setup) upserts(hasKey bool) bool {
 	switch s.plugin.Name {
-	case "sql-sink", "mongodb-sink": // the value may have the row's key
+	case "sql-sink", "mongodb-sink", "iceberg-sink": // the value may have the row's key
 		return true
 	case "opensearch-sink", "redis-sink":
 		return hasKey
-	case "iceberg-sink":
-		for key, value := range s.config {
-			if strings.HasSuffix(key, "id-columns") && value != "" {
-				return true
-			}
-		}
-		return s.config["mode"] == "upsert"
 	}
 	return false
 }

@@ -24,19 +24,3 @@ func TestOnlyKeyedSinksWarnOfFilters(t *testing.T) {
 		}
 	}
 }
-
-// Goal: the settings that make plain records without a key replace rows are known, so that a filter of such records warns.
-func TestWhichSettingsUpsert(t *testing.T) {
-	for line, want := range map[string]bool{
-		"sql-sink": true, "opensearch-sink": false, "http-sink mode=upsert": false,
-		"iceberg-sink mode=auto": false, "iceberg-sink mode=upsert": true, "iceberg-sink iceberg.tables.default-id-columns=": false,
-		"iceberg-sink iceberg.tables.default-id-columns=id": true, "iceberg-sink iceberg.table.t.id-columns=id": true,
-	} {
-		name, setting, _ := strings.Cut(line, " ")
-		key, value, _ := strings.Cut(setting, "=")
-		s := setup{plugin: connect.Plugin{Name: name}, config: connect.Config{key: value}}
-		if s.attempt(nil, connect.Task{}).Upserts(false) != want {
-			t.Errorf("%s: want %t", line, want)
-		}
-	}
-}

@@ -294,6 +294,24 @@ func TestTrimOfCapturedTable(t *testing.T) {
 	w.awaitNoWarning()
 }
 
+// Goal: a filter of plain records is a warning for an upserted table, and none for an appended one.
+func TestFilterOfPlainRecords(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	appended, upserted := w.feed("appended", nil), w.feed("upserted", nil)
+	for _, f := range []*feed{appended, upserted} {
+		f.send(6, func(id int) ([]byte, row) { return fmt.Appendf(nil, `{"id":%d,"n":%d}`, id%3, id), row{} })
+	}
+	w.putSink(settings{
+		"topics": "appended,upserted", "iceberg.table.upserted.id-columns": "id",
+		"transforms": "f", "transforms.f.type": "Expr", "transforms.f.filter": "value.n < 3",
+	})
+	w.awaitWarning("a transform has dropped updates or deletions of topic upserted")
+	if warnings := w.task().Warnings; len(warnings) != 1 {
+		t.Errorf("warnings: %q", warnings)
+	}
+}
+
 // Goal: the records that wait for their commit outlast their topic. Method: no commit would be due before the test's deadline.
 func TestTopicIsDeletedBeforeCommit(t *testing.T) {
 	t.Parallel()

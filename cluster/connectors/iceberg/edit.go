@@ -83,6 +83,7 @@ func (e *edit) replacesRows() bool {
 func (t *target) decide(e *edit, records []connect.Record) {
 	mode := t.sink.task.Config[keyMode]
 	t.Ledger.Upsert = mode == modeUpsert || mode == modeAuto && t.sink.router.field == nil && (t.idColumns != nil || e.replacesRows())
+	t.sink.noteMode(t.Name, &t.Ledger)
 	// A stray line of text is a dead letter, also as the first. It comes again without the others when its batch is bisected.
 	t.sawFields = t.sawFields || slices.ContainsFunc(records, func(r connect.Record) bool {
 		_, hasFields := r.Value.Tree.(data.Object)
@@ -96,8 +97,12 @@ func (t *target) checkSource(e *edit) error {
 	c := t.sink.task.Config
 	switch {
 	case !t.Ledger.Upsert && (t.idColumns != nil || e.replacesRows()) && c[keyMode] == modeAuto:
+		other := "To upsert, remove " + keyRouteField
+		if t.sink.router.field == nil {
+			other = t.rebuildAdvice()
+		}
 		return waiting("it is appended to, and the records of topic %s now replace or delete rows. To add each as a row, set mode=append. %s",
-			e.topic.name, t.rebuildAdvice())
+			e.topic.name, other)
 	case len(t.topics) > 0 && !slices.Contains(t.topics, e.topic.name) && isOwnTablePerTopic(c):
 		return waiting("it has the rows of topic %s, and the name of topic %s leads to it too: give that topic another connector",
 			strings.Join(t.topics, ", "), e.topic.name)
@@ -194,7 +199,7 @@ func (t *target) truncate(e *edit) (applied bool, err error) {
 	}
 	if others := slices.DeleteFunc(slices.Clone(t.topics), func(name string) bool { return name == e.topic.name }); len(others) > 0 {
 		t.Ledger.Warn("shared "+place, fmt.Sprintf("was emptied by a truncation in topic %s, and so lacks the earlier rows of %.200s: take a "+
-			"snapshot of those without a truncation and accept this, or %s", e.topic.name, strings.Join(others, ", "), rebuildWords))
+			"snapshot of those without a truncation and accept this, since a rebuild may repeat it", e.topic.name, strings.Join(others, ", ")))
 	}
 	return true, t.dropHistory()
 }

@@ -188,6 +188,7 @@ func (s *sink) openIfNotable(ctx context.Context, name iceberg.Name) (isOwn bool
 		return false, fmt.Errorf("table %q: %w", name, err)
 	}
 	s.addToRosters(name, ledger)
+	s.noteMode(name, &ledger)
 	topics = append(topics, topicsOf(ledger)...)
 	isOwn = slices.ContainsFunc(topics, func(topic string) bool { return s.topics[topic] != nil })
 	wasDropped := len(topics) == 0 && s.hasSurelyFed(name)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/iceberg/internal/table"
 	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -69,6 +70,20 @@ func (s *sink) FormerEnd(p connect.Partition) (end record.Offset) {
 		}
 	}
 	return end
+}
+
+// Upserts implements history.RowKeeper.
+func (s *sink) Upserts(topic string) bool {
+	return s.topics[topic] != nil && s.topics[topic].isUpserted
+}
+
+// noteMode takes each table that the sink opens, looks at or begins.
+func (s *sink) noteMode(name iceberg.Name, ledger *table.Ledger) {
+	for _, from := range s.topics {
+		if ledger.Upsert && !from.isUpserted {
+			_, from.isUpserted = from.routeTo(name)
+		}
+	}
 }
 
 // warnOfReset gives each reset a warning of its own, since the user may have accepted an earlier one.

@@ -72,6 +72,7 @@ type topic struct {
 
 	partitions []connect.Partition
 	routes     []route
+	isUpserted bool // one of those may lead to an upserted table
 	isRerouted bool // the sink has passed or skipped records without one of those
 
 	copySubject string // of the present readings

@@ -82,6 +82,7 @@ func (s *sink) target(ctx context.Context, name iceberg.Name) (*target, error) {
 	if t.lost == nil {
 		t.lost = t.checkHistory()
 	}
+	s.noteMode(name, &t.Ledger)
 	s.nameless.strikeOut(name)
 	delete(s.idle.failures, name)
 	if s.targets[name] = t; t.lost != nil {

@@ -302,3 +302,19 @@ func TestTruncationsOfSharedTable(t *testing.T) {
 		settings = a.accepting(settings, false)
 	}
 }
+
+// Goal: the task learns that a topic's table upserts, whatever the settings and the topic are by now, and also if the table is idle.
+func TestUpsertsFollowsTables(t *testing.T) {
+	for _, mode := range []string{modeAppend, modeUpsert} {
+		w, settings := newWorld(t), exprRouter("value.to")
+		a := w.start(append(settings, keyMode, mode)...)
+		a.deliver(w.record(0, "1", `{"n":1}`))
+		isKnown := []bool{a.Upserts("orders")}
+		a = a.restart(settings...)
+		isKnown = append(isKnown, a.Upserts("orders"))
+		clear(w.receipts)
+		if isKnown = append(isKnown, a.restart(settings...).Upserts("orders")); slices.Contains(isKnown, mode != modeUpsert) {
+			t.Errorf("%s: %v", mode, isKnown)
+		}
+	}
+}

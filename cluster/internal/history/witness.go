@@ -28,11 +28,13 @@ type Spreader interface {
 	Spreads() bool
 }
 
-// RowKeeper is a connect.Bookkeeper that knows whether its target was emptied when the sink's offsets were reset.
+// RowKeeper is a connect.Bookkeeper that knows whether its target keeps rows by key, and was emptied when the sink's offsets were reset.
 type RowKeeper interface {
 	// FormerEnd returns how far an earlier reading of a partition has got, if the target still has its rows and tombstones would delete
 	// them. Otherwise it returns 0. It does no I/O.
 	FormerEnd(p connect.Partition) record.Offset
+	// Upserts reports whether a topic's records may replace rows, as far as the target is known by now. It does no I/O.
+	Upserts(topic string) bool
 }
 
 // LateStarter is a connect.Bookkeeper that warns if it begins a target after the sink has passed records.

@@ -229,7 +229,7 @@ func (k *sink) gapCauses(remedies map[string]string) map[string]string {
 		}
 		addIf(remedies[name] != "", "retention or a trim may have deleted records of topic %s before the sink read them")
 		addIf(p.lacksDeletes || p.hasReturned, "tombstones of topic %s may have expired before the sink read them")
-		addIf(p.filtered && k.warnsOfFiltered(p), "a transform has dropped updates or deletions of topic %s")
+		addIf(k.mayKeepFiltered(p), "a transform has dropped updates or deletions of topic %s")
 	}
 	return causes
 }
@@ -255,7 +255,8 @@ func (g *gappedTopic) remedy(empty string) string {
 		snapshot += ", the first one with a truncation"
 	}
 	if g.HasHistory {
-		return "and if the target should get every present row again, also those that it has, " + snapshot + ". Then " + acceptSteps
+		return "and if the target should get every present row again, also those that it has, " + snapshot +
+			", which deletes none. Then " + acceptSteps
 	}
 	if g.KeepsRows {
 		return empty + ", and " + snapshot + ". Then " + acceptSteps

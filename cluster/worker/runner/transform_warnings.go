@@ -13,6 +13,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
@@ -63,6 +64,12 @@ func (k *sink) warnsOfFiltered(p *part) bool {
 	return k.WarnsOfFiltered != nil && k.WarnsOfFiltered(p.topic.Name)
 }
 
+// mayKeepFiltered asks a history.RowKeeper only now, since a later record may decide whether its target upserts.
+func (k *sink) mayKeepFiltered(p *part) bool {
+	keeper, knows := k.plugin.(history.RowKeeper)
+	return p.filtered && k.warnsOfFiltered(p) && (!knows || keeper.Upserts(p.topic.Name))
+}
+
 // noteFiltered takes each record that has passed the transforms or was dropped by them. op is that of its envelope, or "".
 func (k *sink) noteFiltered(f *fetched, op string, kept bool) {
 	p, last := f.part, f.part.deletion
@@ -92,7 +99,7 @@ func (k *sink) mayReplaceRow(f *fetched) bool {
 
 func (k *sink) filterWarnings() (all []string) {
 	for _, p := range k.parts {
-		if name := p.topic.Name; p.filtered && k.warnsOfFiltered(p) {
+		if name := p.topic.Name; k.mayKeepFiltered(p) {
 			all = append(all, fmt.Sprintf("a transform has dropped updates or deletions of topic %s, so the target may keep stale rows. If that "+
 				"is intended, as with a filter on a column that never changes or a target that keeps no rows, set %s=accept. Otherwise remove "+
 				"the cause, or filter in an SQL view, which deletes the rows that stop matching. Then %s, which writes the whole topic again",
