@@ -103,7 +103,7 @@ func (w *Worker) run(ctx context.Context, l connector.Attempt, p *aclCheck, slot
 	attempt.Reading = w.inputRecorder(d, slot)
 	attempt.Unordered = d.Plugin == "s3-sink" // it also commits only whole objects, which a held partition might never fill
 	attempt.Comparisons = w.comparisons(d, p)
-	attempt.Refill = w.refillOf(d)
+	attempt.Refill = w.refillOf(d, s.keepsHistory(d))
 	attempt.Schemas, attempt.Audited = w.schemaAccess(d.owner, d.ID), w.audited(d.owner, attempt.Task.Connector)
 	defer w.lendIndex(d, attempt.Task)()
 	attempt.Task.Logger.Debug("task begins", "epoch", l.Epoch)

@@ -41,9 +41,9 @@ func (s *setup) warnsOfFiltered(topic string) bool {
 // upserts implements runner.Attempt.Upserts. What any other sink does with a plain record is unknown.
 func (s *setup) upserts(hasKey bool) bool {
 	switch s.plugin.Name {
-	case "sql-sink", "mongodb-sink", "iceberg-sink": // the value may have the row's key
+	case "sql-sink", "mongodb-sink", "redis-sink", "iceberg-sink": // the value may have the row's key
 		return true
-	case "opensearch-sink", "redis-sink":
+	case "opensearch-sink":
 		return hasKey
 	}
 	return false

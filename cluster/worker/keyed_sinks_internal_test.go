@@ -24,3 +24,16 @@ func TestOnlyKeyedSinksWarnOfFilters(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a filter of plain records warns in the sinks that may find a row's key in them.
+func TestWhichSinksUpsertPlainRecords(t *testing.T) {
+	for name, want := range map[string][2]bool{ // without a key, and with one
+		"sql-sink": {true, true}, "redis-sink": {true, true}, "mongodb-sink": {true, true}, "iceberg-sink": {true, true},
+		"opensearch-sink": {false, true}, "http-sink": {false, false},
+	} {
+		s := setup{plugin: connect.Plugin{Name: name}}
+		if upserts := s.attempt(nil, connect.Task{}).Upserts; [2]bool{upserts(false), upserts(true)} != want {
+			t.Errorf("%s: want %v", name, want)
+		}
+	}
+}

@@ -16,9 +16,9 @@ import (
 )
 
 // refillOf returns runner.Attempt.Refill.
-func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic) runner.Refill {
+func (w *Worker) refillOf(sink *defined, hasHistory bool) func(context.Context, *placement.Topic) runner.Refill {
 	return func(ctx context.Context, t *placement.Topic) runner.Refill {
-		refill := runner.Refill{KeepsRows: sink.mayKeepTruncatedRows(), HasHistory: sink.keepsHistory()}
+		refill := runner.Refill{KeepsRows: hasHistory || sink.mayKeepTruncatedRows(), HasHistory: hasHistory}
 		l := w.captureListing(ctx, []string{t.Name}, func(d *defined) bool { return w.capturesChanges(d) || capturestate.Flushes(d.Plugin) })
 		tables := slices.DeleteFunc(slices.Clone(l.tables), func(table capturestate.Table) bool { return table.Topic != t.Name })
 		allNamed, polled := true, false
@@ -49,18 +49,16 @@ func (w *Worker) refillOf(sink *defined) func(context.Context, *placement.Topic)
 }
 
 // keepsHistory reports whether a sink's tables keep earlier rows that neither a truncation removes nor a snapshot brings back.
-func (d *defined) keepsHistory() bool {
-	hasDatedTables := d.hasTransform(func(kind string) bool { return strings.HasSuffix(kind, "TimestampRouter") })
-	if d.Plugin == iceberg.SinkName {
-		return hasDatedTables || strings.EqualFold(d.Config["mode"], "append") || d.Config["iceberg.tables.route-field"] != ""
-	}
-	return d.Plugin == "sql-sink" && (hasDatedTables || !keyedSinks[d.Plugin](d.Config, ""))
+func (s *setup) keepsHistory(d *defined) bool {
+	hasTables := s.plugin.Name == "sql-sink" || s.plugin.Name == iceberg.SinkName
+	isDated := d.hasTransform(func(kind string) bool { return strings.HasSuffix(kind, "TimestampRouter") })
+	return hasTables && (isDated || !keyedSinks[s.plugin.Name](s.config, ""))
 }
 
 // mayKeepTruncatedRows reports whether a truncation in a sink's topic may neither empty its target nor reach a log as a record.
 func (d *defined) mayKeepTruncatedRows() bool {
 	switch {
-	case d.keepsHistory() || d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
+	case d.hasTransform(func(kind string) bool { return !passingTransform.MatchString(kind) }):
 		return true
 	case d.Plugin == iceberg.SinkName:
 		return !strings.EqualFold(d.Config["truncate.enabled"], "true") || d.mayShareTables()

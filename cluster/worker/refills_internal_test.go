@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // Goal: a truncation ends the warning of deleted records only where it empties every table of the topic. No history is to be emptied.
@@ -27,7 +28,9 @@ func TestWhichSinksKeepTruncatedRows(t *testing.T) {
 		d.Plugin, d.Config = c.plugin, map[string]string{
 			"topics": "a", "iceberg.tables": "all", "truncate.enabled": "true", "transforms": "t", "transforms.t.type": "InsertHeader",
 		}
-		if d.Config[c.key] = c.value; d.mayKeepTruncatedRows() != c.keeps || d.keepsHistory() != c.hasHistory {
+		d.Config[c.key] = c.value
+		hasHistory := (&setup{plugin: connect.Plugin{Name: c.plugin}, config: d.Config}).keepsHistory(d)
+		if keeps := hasHistory || d.mayKeepTruncatedRows(); keeps != c.keeps || hasHistory != c.hasHistory {
 			t.Errorf("%+v", c)
 		}
 	}

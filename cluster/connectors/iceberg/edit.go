@@ -97,7 +97,7 @@ func (t *target) checkSource(e *edit) error {
 	c := t.sink.task.Config
 	switch {
 	case !t.Ledger.Upsert && (t.idColumns != nil || e.replacesRows()) && c[keyMode] == modeAuto:
-		other := "To upsert, remove " + keyRouteField
+		other := "To upsert, choose the tables without " + keyRouteField + ", and build those that exist again"
 		if t.sink.router.field == nil {
 			other = t.rebuildAdvice()
 		}

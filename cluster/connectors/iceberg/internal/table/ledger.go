@@ -97,12 +97,11 @@ func (l *Ledger) Warn(subject, text string) {
 
 // warnOfMore stands for the warnings without room. Each further one changes its subject, since the user may have accepted the others.
 func (l *Ledger) warnOfMore(checksum uint32) {
-	if !slices.Contains(l.Unstored, checksum) {
-		delete(l.Warnings, l.moreSubject())
-		l.Unstored = append(slices.Clone(l.Unstored[max(len(l.Unstored)+1-maxUnstored, 0):]), checksum)
-	} else if len(l.Warnings) > maxWarnings { // it is there
+	if slices.Contains(l.Unstored, checksum) {
 		return
 	}
+	delete(l.Warnings, l.moreSubject())
+	l.Unstored = append(slices.Clone(l.Unstored[max(len(l.Unstored)+1-maxUnstored, 0):]), checksum)
 	l.Warnings[l.moreSubject()] = fmt.Sprintf("has more than the %d warnings that it can store, so it may differ from its source in "+
 		"other ways", maxWarnings)
 }

@@ -240,5 +240,5 @@ func (t *Table) Delete(row []byte) {
 // Truncate removes all rows, and the warnings about them.
 func (t *Table) Truncate() {
 	t.dirty, t.truncated, t.buffered, t.changes = true, true, 0, nil
-	clear(t.Ledger.Warnings)
+	t.Ledger.Warnings, t.Ledger.Unstored = map[string]string{}, nil
 }

@@ -60,10 +60,13 @@ func TestStoredReview(t *testing.T) {
 // Goal: a warning that had no room keeps the subject under which a user may have accepted it. Method: the sample of its first format.
 func TestStoredOverflow(t *testing.T) {
 	l := StoredLedger(storedSample(t, "iceberg-unstored-1.json"))
-	for n := range maxWarnings {
+	for n := range maxWarnings - 1 {
 		l.Warn(strconv.Itoa(n), "differs")
 	}
 	if l.Warn("raw", "differs"); l.Warnings["more b5332fad"] == "" || len(l.Unstored) != 1 {
 		t.Error(l)
+	}
+	if l.Warn("exact", "differs"); l.Warnings["more b5332fad"] != "" || len(l.Unstored) != 2 {
+		t.Errorf("after a further one: %v", l)
 	}
 }
