@@ -72,9 +72,10 @@ func (s *sink) FormerEnd(p connect.Partition) (end record.Offset) {
 	return end
 }
 
-// Upserts implements history.RowKeeper.
+// Upserts implements history.RowKeeper. An appended table would have waited at a compacted topic's record.
 func (s *sink) Upserts(topic string) bool {
-	return s.topics[topic] != nil && s.topics[topic].isUpserted
+	from := s.topics[topic]
+	return from != nil && (from.isUpserted || from.Compacted && !from.Stream)
 }
 
 // noteMode takes each table that the sink opens, looks at or begins.

@@ -337,7 +337,7 @@ func (s *sink) commitAll(ctx context.Context) error {
 
 // Held implements connect.Holder.
 func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
-	if s.hasDeletedTopic() { // no task could read its buffered records again
+	if isAnyDeleted := s.refreshTopics(); isAnyDeleted { // no task could read its buffered records again
 		if err := s.commitAll(ctx); err != nil {
 			return nil, err
 		}
@@ -360,13 +360,16 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 	return held, nil
 }
 
-func (s *sink) hasDeletedTopic() bool {
+// refreshTopics follows a change of a cleanup policy, which opens no new sink.
+func (s *sink) refreshTopics() (isAnyDeleted bool) {
 	for name, from := range s.topics {
-		if now, _ := s.task.Topic(name); now.ID != from.ID {
-			return true
+		if now, _ := s.task.Topic(name); now.ID == from.ID {
+			from.Compacted = now.Compacted
+		} else {
+			isAnyDeleted = true
 		}
 	}
-	return false
+	return isAnyDeleted
 }
 
 // Warnings implements connect.Warner.

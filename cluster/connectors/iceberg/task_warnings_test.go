@@ -318,3 +318,15 @@ func TestUpsertsFollowsTables(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a running sink notices that an appended table's topic has become compacted, as a new one does.
+func TestTopicBecomesCompacted(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.record(0, "1", `{"n":1}`))
+	w.info.Compacted = true
+	if a.settle(); !a.Upserts("orders") {
+		t.Error("a filter of its records would cause no warning")
+	}
+	expectError(t, a.write(w.record(0, "1", `{"n":2}`)), errWait, "set mode=upsert")
+}
