@@ -107,6 +107,19 @@ func (w *world) disturb(freeze bool) {
 	}
 }
 
+// Goal: a view with one row, whose key has no column, replaces that row.
+func TestViewWithOneRow(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, inFolder, 1)
+	d := w.capture("CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2)", nil)
+	d.createView("total", "SELECT count(*) AS n FROM items")
+	w.putSink(settings{"topics": "total"})
+	d.awaitView("total")
+	d.run("INSERT INTO items VALUES (3)")
+	d.awaitView("total")
+	w.awaitNoWarning()
+}
+
 // Goal: every reader's rows equal PostgreSQL's, for tables and views. Method: random changes, TRUNCATE and ALTER TABLE, while the node of
 // the sink's task is killed, and then frozen.
 func TestCaptureUnderFaults(t *testing.T) {

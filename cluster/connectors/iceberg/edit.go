@@ -99,7 +99,7 @@ func (t *target) checkSource(e *edit) error {
 	case !t.Ledger.Upsert && (t.idColumns != nil || e.replacesRows()) && c[keyMode] == modeAuto:
 		other := "To upsert, choose the tables without " + keyRouteField + ", and build those that exist again"
 		if t.sink.router.field == nil {
-			other = "To upsert, set mode=upsert, and build it again. " + t.rebuildAdvice()
+			other = "To upsert, set mode=upsert, which holds for all the connector's tables, and build it again. " + t.rebuildAdvice()
 		}
 		return waiting("it is appended to, and the records of topic %s now replace or delete rows. To add each as a row, set mode=append. %s",
 			e.topic.name, other)

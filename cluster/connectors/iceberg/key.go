@@ -61,13 +61,15 @@ func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
 	key := keyFields(e)
 	_, hasFields := key.Tree.(data.Object)
 	mayUseFields := !t.Ledger.Raw && !t.hasTextKey()
+	// A compacted topic takes only records with a key, so one without is from before it was compacted.
+	isSoleRow := e.topic.Compacted && e.StoredKey != nil
 	switch isChange := e.captured || e.Op != ""; {
 	case t.idColumns != nil:
 		return p, t.planByColumns(e, &p)
-	case key.Tree == nil && isChange && !e.topic.Compacted:
+	case key.Tree == nil && isChange && !isSoleRow:
 		return p, t.planWithoutKey(e, &p)
-	case key.Tree == nil && !e.topic.Compacted: // there, it is the key of a view with one row
-		return p, unfit("the record has no key to identify its row: set %s, or mode=append", keyIDColumns)
+	case key.Tree == nil && !isSoleRow: // the key of a view with one row is read as null
+		return p, unfit("the record has no key to identify its row: set %s or mode=append, and build the table again", keyIDColumns)
 	case gone && t.hasKey(key), hasFields && (isChange || key.Schema != nil) && mayUseFields && (gone || isKeyInRow(key, value)):
 		p.fields, p.former = key.Tree.(data.Object), columns.Row{Members: key.Tree.(data.Object), Schema: key.Schema, Plain: key.Schema == nil}
 	case len(t.KeyColumns()) > 0 && !t.hasTextKey() && !t.Ledger.Key.Repeats:

@@ -330,3 +330,13 @@ func TestTopicBecomesCompacted(t *testing.T) {
 	}
 	expectError(t, a.write(w.record(0, "1", `{"n":2}`)), errWait, "set mode=upsert")
 }
+
+// Goal: records without a key from before a topic was compacted are not taken for versions of one row.
+func TestKeylessRecordsOfCompactedTopic(t *testing.T) {
+	w := newWorld(t)
+	w.info.Compacted = true
+	a := w.start()
+	expectError(t, a.write(w.record(0, "", `{"id":0}`)), connect.ErrUnfit, "has no key")
+	a.deliver(w.insert("", `{"id":1}`), w.insert("", `{"id":2}`))
+	w.expect("id", "1", "2")
+}
