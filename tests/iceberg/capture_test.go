@@ -107,7 +107,7 @@ func (w *world) disturb(freeze bool) {
 	}
 }
 
-// Goal: a view with one row, whose key has no column, replaces that row.
+// Goal: a view without GROUP BY replaces its only row.
 func TestViewWithOneRow(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, inFolder, 1)

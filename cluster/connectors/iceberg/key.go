@@ -15,6 +15,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -61,14 +62,15 @@ func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
 	key := keyFields(e)
 	_, hasFields := key.Tree.(data.Object)
 	mayUseFields := !t.Ledger.Raw && !t.hasTextKey()
-	// A compacted topic takes only records with a key, so one without is from before it was compacted.
-	isSoleRow := e.topic.Compacted && e.StoredKey != nil
+	// A compacted topic takes only records with a key, so one without is from before it was compacted. A key may still be read as
+	// null, as under a SQL declaration without key columns.
+	hasUnreadKey := e.topic.Compacted && e.StoredKey != nil
 	switch isChange := e.captured || e.Op != ""; {
 	case t.idColumns != nil:
 		return p, t.planByColumns(e, &p)
-	case key.Tree == nil && isChange && !isSoleRow:
+	case key.Tree == nil && isChange && !hasUnreadKey:
 		return p, t.planWithoutKey(e, &p)
-	case key.Tree == nil && !isSoleRow: // the key of a view with one row is read as null
+	case key.Tree == nil && !hasUnreadKey:
 		return p, unfit("the record has no key to identify its row: set %s or mode=append, and build the table again", keyIDColumns)
 	case gone && t.hasKey(key), hasFields && (isChange || key.Schema != nil) && mayUseFields && (gone || isKeyInRow(key, value)):
 		p.fields, p.former = key.Tree.(data.Object), columns.Row{Members: key.Tree.(data.Object), Schema: key.Schema, Plain: key.Schema == nil}
@@ -234,6 +236,11 @@ func (t *target) checkTextKey(key data.Value, gone bool) error {
 // keyText returns the value of ms_key, which is valid until the next call. Bytes that are no text look as in PostgreSQL.
 func (t *target) keyText(e *edit, key data.Value) []byte {
 	t.key = t.sink.appendExact(append(t.key[:0], 0)[:0], "key.converter", key, e.StoredKey) // not nil, since an empty key is a key
+	// Different keys may all be read as null. A hash keeps them apart, and shows no key that a transform has removed.
+	if key.Tree == nil && len(t.key) == 0 && len(e.StoredKey) > 0 {
+		sum := sha256.Sum256(e.StoredKey)
+		t.key = hex.AppendEncode(t.key, sum[:sha256.Size/2])
+	}
 	if !utf8.Valid(t.key) || bytes.IndexByte(t.key, 0) >= 0 || bytes.HasPrefix(t.key, []byte(`\x`)) {
 		t.key = hex.AppendEncode([]byte(`\x`), t.key)
 	}

@@ -1,0 +1,60 @@
+package iceberg
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Goal: the task learns that a topic's table upserts, whatever the settings and the topic are by now, and also if the table is idle.
+func TestUpsertsFollowsTables(t *testing.T) {
+	for _, mode := range []string{modeAppend, modeUpsert} {
+		w, settings := newWorld(t), exprRouter("value.to")
+		a := w.start(append(settings, keyMode, mode)...)
+		a.deliver(w.record(0, "1", `{"n":1}`))
+		isKnown := []bool{a.Upserts("orders")}
+		a = a.restart(settings...)
+		isKnown = append(isKnown, a.Upserts("orders"))
+		clear(w.receipts)
+		if isKnown = append(isKnown, a.restart(settings...).Upserts("orders")); slices.Contains(isKnown, mode != modeUpsert) {
+			t.Errorf("%s: %v", mode, isKnown)
+		}
+	}
+}
+
+// Goal: a running sink notices that an appended table's topic has become compacted, as a new one does.
+func TestTopicBecomesCompacted(t *testing.T) {
+	w := newWorld(t)
+	a := w.start()
+	a.deliver(w.record(0, "1", `{"n":1}`))
+	w.info.Compacted = true
+	if a.settle(); !a.Upserts("orders") {
+		t.Error("a filter of its records would cause no warning")
+	}
+	expectError(t, a.write(w.record(0, "1", `{"n":2}`)), errWait, "set mode=upsert")
+}
+
+// Goal: records without a key from before a topic was compacted are not taken for versions of one row.
+func TestKeylessRecordsOfCompactedTopic(t *testing.T) {
+	w := newWorld(t)
+	w.info.Compacted = true
+	a := w.start()
+	expectError(t, a.write(w.record(0, "", `{"id":0}`)), connect.ErrUnfit, "has no key")
+	a.deliver(w.insert("", `{"id":1}`), w.insert("", `{"id":2}`))
+	w.expect("id", "1", "2")
+}
+
+// Goal: the keys of a compacted topic stay apart if a declaration or a transform makes them null.
+func TestKeysThatAreReadAsNull(t *testing.T) {
+	w := newWorld(t)
+	w.info.Compacted = true
+	a := w.start("transforms", "any")
+	for n, key := range []string{"1", "2", "1"} {
+		r := w.record(0, key, fmt.Sprintf(`{"n":%d}`, n))
+		r.Key.Tree = nil
+		a.deliver(r)
+	}
+	w.expect("n", "1", "2")
+}
