@@ -236,7 +236,7 @@ func (t *target) checkTextKey(key data.Value, gone bool) error {
 // keyText returns the value of ms_key, which is valid until the next call. Bytes that are no text look as in PostgreSQL.
 func (t *target) keyText(e *edit, key data.Value) []byte {
 	t.key = t.sink.appendExact(append(t.key[:0], 0)[:0], "key.converter", key, e.StoredKey) // not nil, since an empty key is a key
-	// Different keys may all be read as null. A hash keeps them apart, and shows no key that a transform has removed.
+	// Different keys may all be read as null. A hash keeps them apart without spelling them out, though a guess can be checked.
 	if key.Tree == nil && len(t.key) == 0 && len(e.StoredKey) > 0 {
 		sum := sha256.Sum256(e.StoredKey)
 		t.key = hex.AppendEncode(t.key, sum[:sha256.Size/2])
