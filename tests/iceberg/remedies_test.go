@@ -259,7 +259,7 @@ func TestTrimPassesSink(t *testing.T) {
 	w.awaitWarning("may lack rows or keep stale ones: retention or a trim")
 }
 
-// Goal: with default settings, the printed steps mend a captured table whose changes were trimmed, and leave no warning.
+// Goal: with default settings, the printed steps repair a captured table whose changes were trimmed, and leave no warning.
 func TestTrimOfCapturedTable(t *testing.T) {
 	t.Parallel()
 	const topic = "shop.public.items"
