@@ -32,10 +32,15 @@ var filteredKey = connect.Key{
 	Doc: "whether the status warns if a transform drops the update or deletion of a row that the target may keep by key",
 }
 
-// warnsOfFiltered implements runner.Attempt.WarnsOfFiltered.
-func (s *setup) warnsOfFiltered(topic string) bool {
+var rekeyedKey = connect.Key{
+	Name: runner.RekeyedKey, Default: "warn", Choices: []string{"warn", "accept"},
+	Doc: "whether the status warns if a transform changes the key or the topic of a row that the target may keep by key",
+}
+
+// warnsUnless implements runner.Attempt.WarnsOfFiltered and WarnsOfRekeyed, for the setting that accepts the warning.
+func (s *setup) warnsUnless(key string) func(topic string) bool {
 	isKeyed, isKnown := keyedSinks[s.plugin.Name]
-	return s.config[runner.FilteredKey] != "accept" && (!isKnown || isKeyed(s.config, topic))
+	return func(topic string) bool { return s.config[key] != "accept" && (!isKnown || isKeyed(s.config, topic)) }
 }
 
 // upserts implements runner.Attempt.Upserts. What any other sink does with a plain record is unknown.

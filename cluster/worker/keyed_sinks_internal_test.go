@@ -25,6 +25,16 @@ func TestOnlyKeyedSinksWarnOfFilters(t *testing.T) {
 	}
 }
 
+// Goal: to accept a filter accepts no changed keys, and the reverse.
+func TestEachSettingAcceptsItsOwnWarning(t *testing.T) {
+	for key, want := range map[string][2]bool{"filtered.changes": {false, true}, "rekeyed.rows": {true, false}} {
+		s := setup{plugin: connect.Plugin{Name: "sql-sink"}, config: connect.Config{key: "accept"}}
+		if l := s.attempt(nil, connect.Task{}); [2]bool{l.WarnsOfFiltered("t"), l.WarnsOfRekeyed("t")} != want {
+			t.Errorf("%s: want %v", key, want)
+		}
+	}
+}
+
 // Goal: a filter of plain records warns in the sinks that may find a row's key in them.
 func TestWhichSinksUpsertPlainRecords(t *testing.T) {
 	for name, want := range map[string][2]bool{ // without a key, and with one

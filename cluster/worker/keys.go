@@ -65,7 +65,7 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 		keys = slices.Insert(keys, 3,
 			connect.Key{Name: keyTopics, Type: connect.List, Doc: "the topics that it reads"},
 			connect.Key{Name: keyPattern, Doc: "instead of topics: a regular expression for the whole name of those that it reads"})
-		keys = append(keys, filteredKey)
+		keys = append(keys, filteredKey, rekeyedKey)
 	}
 	return slices.DeleteFunc(keys, func(k connect.Key) bool { return findKey(p.Keys, k.Name) != nil })
 }

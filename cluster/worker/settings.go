@@ -185,7 +185,7 @@ func (w *Worker) limit(s *setup) {
 
 // tooNewProblems refuses the settings that 0.3.0 lacks while a task may move to such a node.
 func (w *Worker) tooNewProblems(c connect.Config) (problems []connect.Problem) {
-	for _, key := range []string{runner.FilteredKey, transform.OptionalKey, transform.UnmaskedKey} {
+	for _, key := range []string{runner.FilteredKey, runner.RekeyedKey, transform.OptionalKey, transform.UnmaskedKey} {
 		if _, isSet := c[key]; isSet && w.upgrading() {
 			const why = "would stop the connector on a node of release 0.3.0: set it once the upgrade is finished"
 			problems = append(problems, connect.Problemf(key, why)...)
@@ -319,7 +319,8 @@ func invalid(problems []connect.Problem) error {
 func (s *setup) attempt(port runner.Port, t connect.Task) runner.Attempt {
 	return runner.Attempt{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
-		Chain: s.chain, WarnsOfFiltered: s.warnsOfFiltered, Upserts: s.upserts,
+		Chain: s.chain, WarnsOfFiltered: s.warnsUnless(runner.FilteredKey), WarnsOfRekeyed: s.warnsUnless(runner.RekeyedKey),
+		Upserts: s.upserts,
 		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},
 		Creation: s.creation, Scrub: s.scrub.text,
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
 )
@@ -310,6 +311,36 @@ func TestFilterOfPlainRecords(t *testing.T) {
 	if warnings := w.task().Warnings; len(warnings) != 1 {
 		t.Errorf("warnings: %q", warnings)
 	}
+}
+
+// Goal: a transform that merges rows is a warning for an upserted table, which keeps it after the transform is gone and the offsets are
+// reset. An appended table has none.
+func TestTransformMergesKeys(t *testing.T) {
+	t.Parallel()
+	const cause = "a transform has changed the keys or the destinations of rows of topic upserted"
+	w := newWorld(t, inFolder, 1)
+	for _, f := range []*feed{w.feed("appended", nil), w.feed("upserted", map[string]*string{"cleanup.policy": new("compact")})} {
+		for id := range 3 {
+			r := &kgo.Record{Topic: f.topic, Partition: int32(id), Key: fmt.Appendf(nil, `{"id":%d}`, id), Value: []byte(`{"n":1}`)}
+			if err := f.client.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	w.putSink(settings{"topics": "appended,upserted", "transforms": "m", "transforms.m.type": "MaskField$Key", "transforms.m.fields": "id"})
+	w.awaitWarning(cause)
+	w.await(func() error {
+		if offsets := w.mustCall("GET", "/connectors/"+w.sink+"/offsets", nil); strings.Count(string(offsets), `"kafka_offset":1}`) != 6 {
+			return fmt.Errorf("the offsets are %s", offsets)
+		}
+		return nil
+	})
+	if warnings := w.task().Warnings; len(warnings) != 1 {
+		t.Errorf("warnings: %q", warnings)
+	}
+	w.putSink(settings{"topics": "appended,upserted"})
+	w.whileStopped(func() { w.mustCall("DELETE", "/connectors/"+w.sink+"/offsets", nil) })
+	w.awaitWarning("may lack rows or keep stale ones: " + cause)
 }
 
 // Goal: the records that wait for their commit outlast their topic. Method: no commit would be due before the test's deadline.

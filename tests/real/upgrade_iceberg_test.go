@@ -20,7 +20,7 @@ func (s *featureSite) expectTablesToWait() {
 
 // expectNewSettingToWait gives a sink of 0.3.0 the settings that only later releases know.
 func (s *featureSite) expectNewSettingToWait() {
-	for _, setting := range []string{"filtered.changes=accept", "optional.fields=email", "unmasked.fields=id"} {
+	for _, setting := range []string{"filtered.changes=accept", "rekeyed.rows=accept", "optional.fields=email", "unmasked.fields=id"} {
 		create := exec.Command(harness.Binary(s.t), "connect", "create", "-", "--name", "filtered", "--http", s.node().HTTP())
 		create.Stdin = strings.NewReader("connector.class=http-sink\ntopics=sink_this\nurl=http://" + s.node().HTTP() + "/none\n" + setting)
 		if out, err := create.CombinedOutput(); err == nil || !strings.Contains(string(out), "set it once the upgrade is finished") {

@@ -71,7 +71,8 @@ func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
 	case key.Tree == nil && isChange && !hasUnreadKey:
 		return p, t.planWithoutKey(e, &p)
 	case key.Tree == nil && !hasUnreadKey:
-		return p, unfit("the record has no key to identify its row: set %s or mode=append, and build the table again", keyIDColumns)
+		return p, unfit("the record has no key to identify its row, or one that is read as null, as under a SQL declaration without key "+
+			"columns: set %s or mode=append, and build the table again", keyIDColumns)
 	case gone && t.hasKey(key), hasFields && (isChange || key.Schema != nil) && mayUseFields && (gone || isKeyInRow(key, value)):
 		p.fields, p.former = key.Tree.(data.Object), columns.Row{Members: key.Tree.(data.Object), Schema: key.Schema, Plain: key.Schema == nil}
 	case len(t.KeyColumns()) > 0 && !t.hasTextKey() && !t.Ledger.Key.Repeats:
@@ -104,6 +105,10 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 			t.Ledger.KeyShape = shapeNoID
 		}
 	}
+	if row := (data.Value{Schema: p.row.Schema, Tree: p.row.Members}); p.puts && has(e.Key) && has(row) && !t.hasSameID(e.Key, row) {
+		t.Ledger.Warn("ids in keys", "has rows whose values of "+keyIDColumns+" differ from those in their records' keys, so rows may have "+
+			"replaced each other, and tombstones miss them: check that converters and transforms treat both alike, and "+rebuildWords)
+	}
 	switch {
 	case p.puts && !has(data.Value{Tree: p.row.Members}):
 		return unfit("the record has no value for a column of %s", keyIDColumns)
@@ -133,6 +138,14 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 		}
 	}
 	return nil
+}
+
+func (t *target) hasSameID(key, row data.Value) bool {
+	return !slices.ContainsFunc(t.idColumns, func(name string) bool {
+		inKey, _ := key.Field(name)
+		inRow, _ := row.Field(name)
+		return !reflect.DeepEqual(inKey.Tree, inRow.Tree) && !bytes.Equal(data.AppendText(nil, inKey), data.AppendText(nil, inRow))
+	})
 }
 
 func (t *target) planWithoutKey(e *edit, p *upsertPlan) (err error) {

@@ -51,10 +51,26 @@ func TestKeysThatAreReadAsNull(t *testing.T) {
 	w := newWorld(t)
 	w.info.Compacted = true
 	a := w.start("transforms", "any")
-	for n, key := range []string{"1", "2", "1"} {
-		r := w.record(0, key, fmt.Sprintf(`{"n":%d}`, n))
+	send := func(key, value string) {
+		r := w.record(0, key, value)
 		r.Key.Tree = nil
 		a.deliver(r)
 	}
+	for n, key := range []string{"1", "2", "1"} {
+		send(key, fmt.Sprintf(`{"n":%d}`, n))
+	}
 	w.expect("n", "1", "2")
+	send("1", "")
+	w.expect("n", "1")
+}
+
+// Goal: a table warns if its rows' id-columns differ from their keys' fields, by which tombstones name them. Text for a number is no
+// difference.
+func TestIDColumnsDifferFromKey(t *testing.T) {
+	w := newWorld(t)
+	a := w.start(keyIDColumns, "id")
+	a.deliver(w.record(0, `{"id":"1"}`, `{"id":1}`), w.record(0, `{"other":1}`, `{"id":2}`))
+	a.expectWarning("")
+	a.deliver(w.record(0, `{"id":3}`, `{"id":0}`))
+	a.expectWarning("differ from those in their records' keys")
 }

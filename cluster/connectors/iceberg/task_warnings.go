@@ -1,7 +1,8 @@
 package iceberg
 
-// The task warns of records that were deleted before the sink read them, or that a transform has dropped, and stores that with the topic's
-// offsets. Those end with the topic, or with a reset, while the tables stay wrong. So each table of the topic gets a copy of the warning:
+// The task warns of records that were deleted before the sink read them, or that a transform has dropped or rekeyed, and stores that
+// with the topic's offsets. Those end with the topic, or with a reset, while the tables stay wrong. So each table of the topic gets a
+// copy of the warning:
 //
 //	the task's warning                          the table's copy
 //	is shown                                    is hidden

@@ -61,6 +61,7 @@ const (
 	expiryForm   = " began=%d cleaned=%d expired=%d stale=%t returned=%t empty=%t start=%d"
 	dayFirstKey  = " dayfirst="
 	filteredKey  = " filtered=true"
+	rekeyedKey   = " rekeyed=true"
 	overtakenKey = " overtaken=true"
 	missedKey    = " missed="
 	receiptKey   = " receipt="
@@ -87,6 +88,9 @@ func (n note) String() string {
 	if n.filtered {
 		optional += filteredKey
 	}
+	if n.rekeyed {
+		optional += rekeyedKey
+	}
 	if n.overtaken {
 		optional += overtakenKey
 	}
@@ -105,6 +109,7 @@ func noteOf(o broker.CommitOffset) (n note, ours bool) {
 		n.branch = branch
 		n.drops = task.ReadDrops(text)
 		n.filtered, n.overtaken = strings.Contains(text, filteredKey), strings.Contains(text, overtakenKey)
+		n.rekeyed = strings.Contains(text, rekeyedKey)
 		_, n.incidents, _ = strings.Cut(text, incidentKey)
 		_, n.receipt, _ = strings.Cut(text, receiptKey)
 		n.receipt, _, _ = strings.Cut(n.receipt, " ")

@@ -210,7 +210,7 @@ func TestStoredHistory(t *testing.T) {
 	bound := sentBound{12, boundExact, 13, 14, 16, 15}
 	branch := history.Branch{ID: "c", Parent: "b", Start: 5}
 	want := note{1, "a", 15, 7, lineage{
-		2002, 16, 9, true, branch, 11, bound, growthNote{}, tombstoneNote{}, 0, "e30", "", 0, false, task.Drops{}, false,
+		2002, 16, 9, true, branch, 11, bound, growthNote{}, tombstoneNote{}, 0, "e30", "", 0, false, task.Drops{}, false, false,
 	}}
 	if got, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: lines[0]}); !ours || got != want {
 		t.Error(got)
@@ -368,15 +368,18 @@ func TestAcceptedReceipt(t *testing.T) {
 	}
 }
 
-// Goal: the notes of a filtered change and of deleted records keep their meaning. Method: the sample of their first format.
+// Goal: the notes of filtered, rekeyed and deleted records keep their meaning. Method: the samples of their first formats.
 func TestStoredOvertakenNote(t *testing.T) {
-	sample, err := os.ReadFile("../../../tests/stored/testdata/connector-overtaken-1.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	metadata := strings.TrimSpace(string(sample))
-	if n, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: metadata}); !ours || !n.overtaken || !n.filtered || n.String() != metadata {
-		t.Error(n)
+	for name, isRekeyed := range map[string]bool{"connector-overtaken-1.txt": false, "connector-rekeyed-1.txt": true} {
+		sample, err := os.ReadFile("../../../tests/stored/testdata/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		metadata := strings.TrimSpace(string(sample))
+		n, ours := noteOf(broker.CommitOffset{Offset: 7, Metadata: metadata})
+		if !ours || !n.overtaken || !n.filtered || n.rekeyed != isRekeyed || n.String() != metadata {
+			t.Error(name, n)
+		}
 	}
 }
 

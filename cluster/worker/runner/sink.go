@@ -285,7 +285,7 @@ func (k *sink) settle() error {
 	k.noteKeptRows()
 	ofSteps := k.stepWarnings.recent(k.taskEnv, k.keepIncident) // first, so that they are no earlier incidents
 	warnings := slices.Concat(k.forkWarnings(), k.gapWarnings(remedies), k.growthWarnings(), k.reorderWarnings(),
-		k.tombstoneWarnings(), k.withheldWarnings(), k.dayFirstWarnings(), k.filterWarnings(), ofSteps)
+		k.tombstoneWarnings(), k.withheldWarnings(), k.dayFirstWarnings(), k.staleRowWarnings(), ofSteps)
 	if k.merger != nil {
 		warnings = append(warnings, k.merger.warnings()...)
 	}
@@ -368,7 +368,9 @@ func (k *sink) prepare(f *fetched, r *connect.Record) (bad recordError, keep boo
 	}
 	bad.stage = stageTransform
 	if keep, bad.err = k.Transform(r); bad.err == nil {
-		k.noteFiltered(f, c.Op, keep)
+		if k.noteFiltered(f, c.Op, keep); keep {
+			k.noteRekeyed(f)
+		}
 	}
 	return bad, keep
 }

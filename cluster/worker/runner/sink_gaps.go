@@ -217,7 +217,7 @@ func (k *sink) gapWarnings(remedies map[string]string) (all []string) {
 	return all
 }
 
-// gapCauses is for a history.GapKeeper. It also covers the lasting warnings of tombstoneWarnings and filterWarnings.
+// gapCauses is for a history.GapKeeper. It also covers the lasting warnings of tombstoneWarnings and staleRowWarnings.
 func (k *sink) gapCauses(remedies map[string]string) map[string]string {
 	causes := map[string]string{}
 	for _, p := range k.parts {
@@ -229,7 +229,8 @@ func (k *sink) gapCauses(remedies map[string]string) map[string]string {
 		}
 		addIf(remedies[name] != "", "retention or a trim may have deleted records of topic %s before the sink read them")
 		addIf(p.lacksDeletes || p.hasReturned, "tombstones of topic %s may have expired before the sink read them")
-		addIf(k.mayKeepFiltered(p), "a transform has dropped updates or deletions of topic %s")
+		addIf(k.mayKeepFiltered(p), filteredCause)
+		addIf(k.mayKeepRekeyed(p), rekeyedCause)
 	}
 	return causes
 }

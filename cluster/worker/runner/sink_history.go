@@ -55,6 +55,7 @@ type lineage struct {
 	overtaken  bool          // that happened after it had begun, and its target must have every record; see overtake
 	drops      task.Drops    // before the offset, without a cause; see keepDrops
 	filtered   bool          // a transform has dropped an update or a deletion; see noteFiltered
+	rekeyed    bool          // a transform has changed the key or the topic of a row; see noteRekeyed
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.
@@ -176,7 +177,8 @@ func (p *part) lineageNote() note {
 
 // accept ends the warnings that a user accepts by setting the offset.
 func (l *lineage) accept() {
-	l.missed, l.overtaken, l.lacksDeletes, l.hasReturned, l.filtered, l.growthNote = 0, false, false, false, false, growthNote{}
+	l.missed, l.overtaken, l.lacksDeletes, l.hasReturned, l.growthNote = 0, false, false, false, growthNote{}
+	l.filtered, l.rekeyed = false, false
 }
 
 // followIdle learns the leader epochs that no batch shows. Many elections without a record would otherwise look like a fork.

@@ -1,11 +1,13 @@
 package runner
 
-// Transforms can make a target differ from its source without an error, in three ways:
+// Transforms can make a target differ from its source without an error, in four ways:
 //
 //   - A step reports that it has changed or missed a value; see connect.Record.Warn. That is an incident of a source or a sink.
 //   - A step names a field that no record has had. That ends with the first record that has it.
 //   - A filter drops the update or the deletion of a row that a sink keeps by key, so that the row stays as it was. The offset of the
 //     partition keeps that until a user sets it. A deletion needs only one of its event and its tombstone.
+//   - A step changes the key or the topic of such a row, so that rows may replace each other, or miss their changes; see
+//     transform.Chain.Rekeyed. The offset keeps that too.
 
 import (
 	"bytes"
@@ -21,6 +23,9 @@ const maxStepWarnings = 100
 
 // FilteredKey is the setting with which a user accepts that transforms drop changes.
 const FilteredKey = "filtered.changes"
+
+// RekeyedKey is the setting with which a user accepts that transforms change the keys or the topics of rows.
+const RekeyedKey = "rekeyed.rows"
 
 // stepWarnings has when the steps last gave each warning, in Unix seconds.
 type stepWarnings map[string]int64
@@ -64,10 +69,28 @@ func (k *sink) warnsOfFiltered(p *part) bool {
 	return k.WarnsOfFiltered != nil && k.WarnsOfFiltered(p.topic.Name)
 }
 
-// mayKeepFiltered asks a history.RowKeeper only now, since a later record may decide whether its target upserts.
+func (k *sink) warnsOfRekeyed(p *part) bool {
+	return k.WarnsOfRekeyed != nil && k.WarnsOfRekeyed(p.topic.Name)
+}
+
 func (k *sink) mayKeepFiltered(p *part) bool {
+	return p.filtered && k.warnsOfFiltered(p) && k.mayUpsert(p)
+}
+
+func (k *sink) mayKeepRekeyed(p *part) bool {
+	return p.rekeyed && k.warnsOfRekeyed(p) && k.mayUpsert(p)
+}
+
+// mayUpsert is asked for each status, and not for a record, since a later record may decide whether a history.RowKeeper upserts.
+func (k *sink) mayUpsert(p *part) bool {
 	keeper, knows := k.plugin.(history.RowKeeper)
-	return p.filtered && k.warnsOfFiltered(p) && (!knows || keeper.Upserts(p.topic.Name))
+	return !knows || keeper.Upserts(p.topic.Name)
+}
+
+// noteRekeyed takes each record that has just passed the transforms.
+func (k *sink) noteRekeyed(f *fetched) {
+	p := f.part
+	p.rekeyed = p.rekeyed || k.Chain.Rekeyed() && k.warnsOfRekeyed(p) && (f.isChange() || k.mayReplaceRow(f))
 }
 
 // noteFiltered takes each record that has passed the transforms or was dropped by them. op is that of its envelope, or "".
@@ -97,14 +120,29 @@ func (k *sink) mayReplaceRow(f *fetched) bool {
 	return hasKey && (f.isChange() || f.part.topic.Config.Compact) || k.Upserts != nil && k.Upserts(hasKey)
 }
 
-func (k *sink) filterWarnings() (all []string) {
+// The lasting warnings take a topic, the setting that accepts them, and the advice for a rebuild.
+const (
+	filteredCause   = "a transform has dropped updates or deletions of topic %s"
+	filteredWarning = filteredCause + ", so the target may keep stale rows. If that is intended, as with a filter on a column that never " +
+		"changes or a target that keeps no rows, set %s=accept. Otherwise remove the cause, or filter in an SQL view, which deletes the rows " +
+		"that stop matching. Then %s, which writes the whole topic again"
+	rekeyedCause   = "a transform has changed the keys or the destinations of rows of topic %s"
+	rekeyedWarning = rekeyedCause + ", so different rows may replace each other, and updates and deletions may miss theirs. If all records " +
+		"of a row, also its tombstone, get one key of their own and one destination, or the target keeps no rows, set %s=accept. Otherwise " +
+		"remove the cause: hide a key with MaskPattern$Key and a hash.key, and choose or split rows in SQL views. Then %s, which writes the " +
+		"whole topic again"
+)
+
+func (k *sink) staleRowWarnings() (all []string) {
 	for _, p := range k.parts {
-		if name := p.topic.Name; k.mayKeepFiltered(p) {
-			all = append(all, fmt.Sprintf("a transform has dropped updates or deletions of topic %s, so the target may keep stale rows. If that "+
-				"is intended, as with a filter on a column that never changes or a target that keeps no rows, set %s=accept. Otherwise remove "+
-				"the cause, or filter in an SQL view, which deletes the rows that stop matching. Then %s, which writes the whole topic again",
-				name, FilteredKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
+		name := p.topic.Name
+		if k.mayKeepFiltered(p) {
+			all = append(all, fmt.Sprintf(filteredWarning, name, FilteredKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
+		}
+		if k.mayKeepRekeyed(p) {
+			all = append(all, fmt.Sprintf(rekeyedWarning, name, RekeyedKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
 		}
 	}
+	slices.Sort(all)
 	return slices.Compact(all)
 }

@@ -99,6 +99,41 @@ func TestSinkWarnsOfFilteredChanges(t *testing.T) {
 	}
 }
 
+// Goal: a sink that keeps rows warns of changed keys, also in its next attempt, until its offsets are set. A router by name is the control.
+func TestSinkWarnsOfRekeyedRows(t *testing.T) {
+	const warning = "a transform has changed the keys or the destinations of rows"
+	for _, c := range []struct {
+		kind           string
+		appends, warns bool
+	}{{"TimestampRouter", false, true}, {"TimestampRouter", true, false}, {"RegexRouter", false, false}} {
+		t.Run(c.kind, func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.writeOperations("cud0")
+			attempt := func() runner.Attempt {
+				l := w.attempt(discarding)
+				l.Key, l.Value, l.WarnsOfRekeyed = text{}, envelopes{}, func(string) bool { return !c.appends }
+				l.Chain, _ = transform.NewChain(connect.Config{
+					"transforms": "t", "transforms.t.type": c.kind, "transforms.t.regex": ".+", "transforms.t.replacement": "other",
+				}, transform.BuiltIn())
+				l.Transform = l.Chain.Apply
+				return l
+			}
+			l, next := attempt(), attempt()
+			first := w.start(l)
+			w.until("it has committed all", func() bool { return w.committed(l) == 4 })
+			w.must(first.stop())
+			if w.opened(next, 0); warns(l, warning) != c.warns || warns(next, warning) != c.warns {
+				t.Fatalf("warnings %q, then %q", l.Progress.Status().Warnings, next.Progress.Status().Warnings)
+			}
+			at := connect.Place{Partition: connect.Partition{Topic: w.name}, Offset: 4}
+			w.must(runner.AlterPositions(w.Context(), attempt(), runner.Positions{Sink: []connect.Place{at}}))
+			if warnings := w.opened(attempt(), 0).Warnings; len(warnings) > 0 {
+				t.Error(warnings)
+			}
+		})
+	}
+}
+
 // binarySource has one record with bytes that are no text.
 type binarySource struct{ topic string }
 

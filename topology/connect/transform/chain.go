@@ -32,6 +32,9 @@ type Chain struct {
 	links   []link
 	dropper *link // of the last record that was dropped
 
+	rekeyed              bool   // see Rekeyed
+	oldValues, newValues []byte // of the last key that a step has changed
+
 	mu       sync.Mutex
 	warnings map[string]bool // that TakeWarnings has not returned yet
 }
@@ -44,6 +47,7 @@ type link struct {
 	warn   func(string)
 	role   maskRole
 
+	identity    identityRole
 	dropsByName bool      // see DroppedByName
 	mentions    []mention // of Expr
 	named       []namedField
@@ -72,6 +76,7 @@ func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Pr
 		}
 		l, more := newLink(own, kinds, tests)
 		l.alias, l.warn = alias, func(warning string) { chain.warn("transform " + alias + ": " + warning) }
+		l.identity.isSelective = l.when != nil && !testsTopic(c, own["predicate"])
 		for _, f := range l.wanted {
 			if f.isOptional = slices.Contains(optional, f.name); f.isOptional {
 				f.state.Store(fieldKnown)
@@ -94,13 +99,14 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	before, columns := *r, newTracer(r)
 	var keys keyWatch
 	var missed []missedColumn
+	c.rekeyed = false
 	for i := range c.links {
 		l := &c.links[i]
 		if l.when != nil && l.when(r) == l.negate {
 			continue
 		}
 		l.noteFields(r, &before)
-		key, value, was := r.Key, r.Value, r.Value
+		topic, key, value, was := r.Topic, r.Key, r.Value, r.Value
 		r.Warn = l.warn
 		if l.masked != nil && len(columns.traces) > 0 {
 			keep, err = columns.mask(l, r, &was)
@@ -125,6 +131,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		}
 		columns.follow(was, r.Value, l)
 		keys.follow(l, &before, key, value, r)
+		c.rekeyed = c.rekeyed || c.rekeys(l.identity, &before, topic, key, r)
 	}
 	keys.end(r)
 	for _, m := range missed {
@@ -233,6 +240,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 			l.masked = side
 		}
 		l.role, l.named = maskRoleOf(kind.Name, c), namedFieldsOf(kind.Name, c, l.assignments)
+		l.identity = identityRoleOf(kind.Name, c)
 		l.wanted, l.had = wantedFieldsOf(kind.Name, c), map[fieldInTopic][]string{}
 		l.isExpr, l.routes = kind.Name == exprName, c["topic"] != ""
 		l.dropsByName = kind.Name == unwrap.Name && !dropsDeletionsUnasked(c) || kind.Name == eventRouter.Name

@@ -35,6 +35,12 @@ func findPredicate(name string) (predicate, bool) {
 	return predicate{}, false
 }
 
+// testsTopic reports whether the predicate of an alias has one result for all records of a topic.
+func testsTopic(c connect.Config, alias string) bool {
+	p, _ := findPredicate(c["predicates."+strings.TrimSpace(alias)+".type"])
+	return p.name == "TopicNameMatches"
+}
+
 // newTests has an entry for each alias, also for one with problems.
 func newTests(c connect.Config) (map[string]test, []connect.Problem) {
 	tests := map[string]test{}

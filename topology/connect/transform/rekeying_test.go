@@ -1,0 +1,87 @@
+package transform_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
+)
+
+// Goal: a chain reports exactly those transforms that merge or split rows. Method: several versions and a tombstone of each of some keys
+// go through it, and their results show whether each key still has one identity of its own.
+func TestRekeyedRows(t *testing.T) {
+	const notTombstone, ofTopic = " ; if=RecordIsTombstone ; negate=true", " ; if=TopicNameMatches ; if.pattern=t"
+	for line, want := range map[string]bool{
+		"MaskField ; fields=n":                                               false,
+		"ReplaceField$Key ; renames=id:number":                               false,
+		"ReplaceField$Key ; exclude=former" + ofTopic:                        false,
+		"HoistField$Key ; field=k || Flatten$Key":                            false,
+		"Cast$Key ; spec=id:string":                                          false,
+		"MaskPattern$Key ; hash.key=k":                                       false,
+		"RegexRouter ; regex=t ; replacement=u" + ofTopic:                    false,
+		"ByLogicalTableRouter ; topic.regex=t ; topic.replacement=u":         false,
+		"ReplaceField$Key ; exclude=id,owner,former":                         true,
+		"ExtractField$Key ; field=owner":                                     true,
+		"MaskField$Key ; fields=id":                                          true,
+		"MaskPattern$Key":                                                    true,
+		"Cast$Key ; spec=id:int8":                                            true,
+		"InsertField$Key ; timestamp.field=at":                               true,
+		"HoistField$Key ; field=k" + notTombstone:                            true,
+		"ValueToKey ; fields=n":                                              true,
+		"ValueToKey ; fields=missing":                                        true,
+		"ValueToKey ; fields=o || ExtractField$Key ; field=o" + notTombstone: true,
+		"TimestampRouter":                                                    true,
+		"RegexRouter ; regex=t ; replacement=u" + notTombstone:               true,
+	} {
+		chain, isReported, isWrong := chainOf(t, line), false, false
+		owners, identities := map[string]int{}, map[int]string{}
+		for row := range 4 {
+			key := data.Object{
+				{Name: "id", Value: int64(row / 2 * 256)}, {Name: "owner", Value: fmt.Sprintf("u%d@example.org", row%2)}, {Name: "former"},
+			}
+			for day, value := range []any{data.Object{{Name: "n", Value: int64(1)}}, data.Object{{Name: "n", Value: int64(2)}}, nil} {
+				r := connect.Record{Topic: "t", Key: data.Value{Tree: key}, Value: data.Value{Tree: value}, Time: time.Unix(int64(day)*86400, 0)}
+				if _, err := chain.Apply(&r); err != nil {
+					t.Fatalf("%s: %v", line, err)
+				}
+				identity := r.Topic + " " + string(data.AppendJSON(nil, r.Key))
+				owner, isTaken := owners[identity]
+				isWrong = isWrong || isTaken && owner != row || day > 0 && identities[row] != identity
+				owners[identity], identities[row], isReported = row, identity, isReported || chain.Rekeyed()
+			}
+		}
+		if isReported != want || isWrong != want {
+			t.Errorf("%s: reported %t, wrong %t", line, isReported, isWrong)
+		}
+	}
+}
+
+// Goal: a record without a key may get one, unless that tells no rows apart, or the record has an identity that its key does not show.
+func TestFirstKeyOfRecord(t *testing.T) {
+	const usual = "ValueToKey ; fields=id || ExtractField$Key ; field=id"
+	row := data.Object{{Name: "id", Value: int64(7)}}
+	update := data.Object{{Name: "before", Value: row}, {Name: "after", Value: row}, {Name: "op", Value: "u"}}
+	for _, c := range []struct {
+		line string
+		r    connect.Record
+		want bool
+	}{
+		{usual, connect.Record{Value: data.Value{Tree: row}}, false},
+		{"ValueToKey ; fields=id", connect.Record{Key: data.Value{Tree: row}, Value: data.Value{Tree: row}}, false},
+		{"ValueToKey ; fields=missing", connect.Record{Value: data.Value{Tree: row}}, true},
+		{"ValueToKey ; fields=id || MaskField$Key ; fields=id", connect.Record{Value: data.Value{Tree: row}}, true},
+		{usual, connect.Record{StoredKey: []byte("read as null"), Value: data.Value{Tree: row}}, true},
+		{"Unwrap || " + usual, connect.Record{Value: data.Value{Tree: update}}, true},
+	} {
+		chain := chainOf(t, c.line)
+		if _, err := chain.Apply(&c.r); err != nil || chain.Rekeyed() != c.want {
+			t.Errorf("%s of %v: %t, %v", c.line, c.r.Value.Tree, chain.Rekeyed(), err)
+		}
+	}
+	if (*transform.Chain)(nil).Rekeyed() {
+		t.Error("an empty chain changes keys")
+	}
+}
