@@ -1,7 +1,9 @@
 package worker
 
 import (
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -32,11 +34,6 @@ var filteredKey = connect.Key{
 	Doc: "whether the status warns if a transform drops the update or deletion of a row that the target may keep by key",
 }
 
-var rekeyedKey = connect.Key{
-	Name: runner.RekeyedKey, Default: "warn", Choices: []string{"warn", "accept"},
-	Doc: "whether the status warns if a transform changes the key or the topic of a row that the target may keep by key",
-}
-
 // warnsUnless implements runner.Attempt.WarnsOfFiltered and WarnsOfRekeyed, for the setting that accepts the warning.
 func (s *setup) warnsUnless(key string) func(topic string) bool {
 	isKeyed, isKnown := keyedSinks[s.plugin.Name]
@@ -52,4 +49,32 @@ func (s *setup) upserts(hasKey bool) bool {
 		return hasKey
 	}
 	return false
+}
+
+// valueField matches a placeholder of redis.key.
+var valueField = regexp.MustCompile(`\$\{value\.([^.}]+)`)
+
+// idFields returns the fields of values by which the settings identify a sink's rows.
+func (s *setup) idFields() (names []string) {
+	switch c := s.config; s.plugin.Name {
+	case "iceberg-sink":
+		for key := range c {
+			if strings.HasPrefix(key, "iceberg.") && strings.HasSuffix(key, "id-columns") {
+				names = append(names, c.List(key)...)
+			}
+		}
+	case "sql-sink":
+		if c["pk.mode"] != "record_key" {
+			return c.List("pk.fields")
+		}
+	case "mongodb-sink":
+		if c["document.id"] != "key" {
+			return []string{"_id"}
+		}
+	case "redis-sink":
+		for _, match := range valueField.FindAllStringSubmatch(c["redis.key"], -1) {
+			names = append(names, match[1])
+		}
+	}
+	return names
 }

@@ -35,6 +35,22 @@ func TestEachSettingAcceptsItsOwnWarning(t *testing.T) {
 	}
 }
 
+// Goal: the transforms learn which fields of values identify a sink's rows.
+func TestIDFieldsOfSinks(t *testing.T) {
+	for line, want := range map[string]string{
+		"iceberg-sink iceberg.tables.default-id-columns=a,b": "a,b", "iceberg-sink iceberg.table.t.id-columns=a": "a",
+		"sql-sink pk.fields=a": "a", "mongodb-sink": "_id", "mongodb-sink document.id=key": "", "http-sink pk.fields=a": "",
+		"redis-sink redis.key=${key.k}:${value.a}:${value.b.c}": "a,b",
+	} {
+		name, setting, _ := strings.Cut(line, " ")
+		key, value, _ := strings.Cut(setting, "=")
+		s := setup{plugin: connect.Plugin{Name: name}, config: connect.Config{key: value}}
+		if got := strings.Join(s.idFields(), ","); got != want {
+			t.Errorf("%s: got %q", line, got)
+		}
+	}
+}
+
 // Goal: a filter of plain records warns in the sinks that may find a row's key in them.
 func TestWhichSinksUpsertPlainRecords(t *testing.T) {
 	for name, want := range map[string][2]bool{ // without a key, and with one

@@ -51,6 +51,8 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 			Doc: "fields that transforms name, or patterns of hidden columns, that records may lack; the status warns of any other"},
 		{Name: transform.UnmaskedKey, Type: connect.List,
 			Doc: "fields whose numbers are no personal data; the status warns of any other number that fits a pattern of MaskPattern"},
+		{Name: transform.RekeyedKey, Default: "warn", Choices: []string{"warn", "accept"},
+			Doc: "whether the status warns if a transform changes the key, the identifying fields or the topic of a row that a copy may keep"},
 		{Name: "predicates", Type: connect.List, Doc: "the aliases of the predicates that transforms name"},
 		{Name: keyTolerance, Default: "all", Choices: []string{"all", "none"}, Doc: "a bad record is a dead letter (all), or fatal (none)"},
 		{Name: keyDeadLetters, Doc: "where dead letters go, instead of connect-NAME-dead-letter"},
@@ -65,7 +67,7 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 		keys = slices.Insert(keys, 3,
 			connect.Key{Name: keyTopics, Type: connect.List, Doc: "the topics that it reads"},
 			connect.Key{Name: keyPattern, Doc: "instead of topics: a regular expression for the whole name of those that it reads"})
-		keys = append(keys, filteredKey, rekeyedKey)
+		keys = append(keys, filteredKey)
 	}
 	return slices.DeleteFunc(keys, func(k connect.Key) bool { return findKey(p.Keys, k.Name) != nil })
 }

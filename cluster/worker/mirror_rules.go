@@ -21,7 +21,8 @@ func (d *defined) isMirror() bool { return d != nil && mirror.IsPlugin(d.Plugin)
 
 // ofRecords reports whether a common setting is about the way of records through the runner, which those of a mirror do not take.
 func ofRecords(key string) bool {
-	return key == keyTolerance || key == keyDeadLetters || key == transform.OptionalKey || key == transform.UnmaskedKey ||
+	return key == keyTolerance || key == keyDeadLetters || key == transform.RekeyedKey ||
+		key == transform.OptionalKey || key == transform.UnmaskedKey ||
 		hasAnyPrefix(key, keyKeyConverter, keyValueConverter, "transforms", "predicates", "topic.creation.")
 }
 

@@ -185,7 +185,7 @@ func (w *Worker) limit(s *setup) {
 
 // tooNewProblems refuses the settings that 0.3.0 lacks while a task may move to such a node.
 func (w *Worker) tooNewProblems(c connect.Config) (problems []connect.Problem) {
-	for _, key := range []string{runner.FilteredKey, runner.RekeyedKey, transform.OptionalKey, transform.UnmaskedKey} {
+	for _, key := range []string{runner.FilteredKey, transform.RekeyedKey, transform.OptionalKey, transform.UnmaskedKey} {
 		if _, isSet := c[key]; isSet && w.upgrading() {
 			const why = "would stop the connector on a node of release 0.3.0: set it once the upgrade is finished"
 			problems = append(problems, connect.Problemf(key, why)...)
@@ -201,6 +201,9 @@ func (w *Worker) buildChain(s *setup) {
 		if program := w.config.Elsewhere[kind]; program != "" && strings.HasSuffix(p.Key, ".type") {
 			problems[i].Message = fmt.Sprintf("%s is not linked into this program: %s has it", kind, program)
 		}
+	}
+	if chain != nil {
+		chain.IdentifyBy(s.idFields())
 	}
 	s.chain, s.problems = chain, append(s.problems, problems...)
 }
@@ -319,8 +322,8 @@ func invalid(problems []connect.Problem) error {
 func (s *setup) attempt(port runner.Port, t connect.Task) runner.Attempt {
 	return runner.Attempt{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
-		Chain: s.chain, WarnsOfFiltered: s.warnsUnless(runner.FilteredKey), WarnsOfRekeyed: s.warnsUnless(runner.RekeyedKey),
-		Upserts: s.upserts,
+		Chain: s.chain, WarnsOfFiltered: s.warnsUnless(runner.FilteredKey), WarnsOfRekeyed: s.warnsUnless(transform.RekeyedKey),
+		Upserts:  s.upserts,
 		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},
 		Creation: s.creation, Scrub: s.scrub.text,
 	}

@@ -69,8 +69,8 @@ func (p *connectorsPage) commonKeys(plugin string) []report.Key {
 
 func (p *connectorsPage) common() {
 	p.Heading(2, "Common settings")
-	p.Paragraph("Only sinks have `topics`, `topics.regex`, `filtered.changes` and `rekeyed.rows`. Each connector's section gives " +
-		"its default converters.\n" +
+	p.Paragraph("Only sinks have `topics`, `topics.regex` and `filtered.changes`. Each connector's section gives its default " +
+		"converters.\n" +
 		"The mirrors copy bytes, so they have no settings for converters, transforms, errors or topic creation.")
 	keys := p.commonKeys("exec-sink")
 	withGroup, err := p.worker.Validate(p.t.Context(), caller.Who{}, "generator", map[string]string{"topic.creation.groups": "GROUP"})

@@ -317,7 +317,7 @@ func TestFilterOfPlainRecords(t *testing.T) {
 // reset. An appended table has none.
 func TestTransformMergesKeys(t *testing.T) {
 	t.Parallel()
-	const cause = "a transform has changed the keys or the destinations of rows of topic upserted"
+	const cause = "a transform has changed the key, the identifying fields or the topic of records of topic upserted"
 	w := newWorld(t, inFolder, 1)
 	for _, f := range []*feed{w.feed("appended", nil), w.feed("upserted", map[string]*string{"cleanup.policy": new("compact")})} {
 		for id := range 3 {

@@ -79,6 +79,13 @@ func (e *edit) replacesRows() bool {
 	return e.Op != "" || !e.topic.Stream && (e.topic.Compacted || e.captured && hasKeyFields)
 }
 
+// isOutboxEvent recognizes the header with which EventRouter identifies an event among those of its key.
+func (e *edit) isOutboxEvent() bool {
+	return slices.ContainsFunc(e.Headers, func(h record.Header) bool {
+		return h.Key == "id" && !bytes.Equal(h.Value, data.AppendText(nil, e.Key))
+	})
+}
+
 // decide sets the mode and the shape of a table by its first records.
 func (t *target) decide(e *edit, records []connect.Record) {
 	mode := t.sink.task.Config[keyMode]
@@ -153,7 +160,12 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	if err := t.Append(t.row); err != nil {
 		return false, connect.Unfit(err)
 	}
-	if e.Value.Tree == nil && row.Key != nil && !e.topic.Stream && t.sink.task.Config[keyMode] == modeAuto {
+	switch {
+	case e.topic.Stream || t.sink.task.Config[keyMode] != modeAuto:
+	case e.captured && e.StoredKey != nil && !e.isOutboxEvent():
+		t.Ledger.Warn("versions", "is appended to, because the keys of its captured rows have no fields, as after ExtractField$Key. So an "+
+			"update adds a row, and a delete removes none: if it should equal its source, build it again with mode=upsert")
+	case e.Value.Tree == nil && row.Key != nil:
 		t.Ledger.Warn("tombstones", "is appended to, so its topic's tombstones delete no rows: if they should, build it again with mode=upsert")
 	}
 	if row.Captured {

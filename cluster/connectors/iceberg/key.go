@@ -105,9 +105,8 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 			t.Ledger.KeyShape = shapeNoID
 		}
 	}
-	if row := (data.Value{Schema: p.row.Schema, Tree: p.row.Members}); p.puts && has(e.Key) && has(row) && !t.hasSameID(e.Key, row) {
-		t.Ledger.Warn("ids in keys", "has rows whose values of "+keyIDColumns+" differ from those in their records' keys, so rows may have "+
-			"replaced each other, and tombstones miss them: check that converters and transforms treat both alike, and "+rebuildWords)
+	if row := (data.Value{Schema: p.row.Schema, Tree: p.row.Members}); p.puts && has(e.Key) && has(row) {
+		t.compareIDs(e, row)
 	}
 	switch {
 	case p.puts && !has(data.Value{Tree: p.row.Members}):
@@ -117,7 +116,7 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 		former = e.Key
 	case p.puts && keyHasFields && t.Metadata() != nil:
 		t.Ledger.Warn("ids", "keeps a row's former version if an update changes a column of "+keyIDColumns+", since its changes lack the "+
-			"former row: remove that setting, or capture the table with REPLICA IDENTITY FULL")
+			"former row: remove that setting, or capture the table with REPLICA IDENTITY FULL and do not unwrap its changes")
 	case p.puts:
 	case e.Op == "" && e.captured && e.sequence.IsSecond(): // the tombstone after a delete event
 		return nil
@@ -128,7 +127,7 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 			"table again with mode=upsert in place of that setting, so that keys identify its rows", keyIDColumns)
 	default:
 		return unfit("the deletion has no value for a column of %s: build the table again without that setting, or capture "+
-			"the table with REPLICA IDENTITY FULL", keyIDColumns)
+			"the table with REPLICA IDENTITY FULL and do not unwrap its changes", keyIDColumns)
 	}
 	if p.deletes = has(former); p.deletes {
 		p.former = columns.Row{Schema: former.Schema, Plain: former.Schema == nil}
@@ -140,12 +139,23 @@ func (t *target) planByColumns(e *edit, p *upsertPlan) error {
 	return nil
 }
 
-func (t *target) hasSameID(key, row data.Value) bool {
-	return !slices.ContainsFunc(t.idColumns, func(name string) bool {
-		inKey, _ := key.Field(name)
+// compareIDs is for a row whose key has all the id-columns, by which its tombstone would name it.
+func (t *target) compareIDs(e *edit, row data.Value) {
+	differs := func(name string) bool {
+		inKey, _ := e.Key.Field(name)
 		inRow, _ := row.Field(name)
 		return !reflect.DeepEqual(inKey.Tree, inRow.Tree) && !bytes.Equal(data.AppendText(nil, inKey), data.AppendText(nil, inRow))
-	})
+	}
+	if slices.ContainsFunc(t.idColumns, differs) {
+		t.Ledger.Warn("ids in keys", "has rows whose values of "+keyIDColumns+" differ from those in their records' keys, so a tombstone "+
+			"would miss its row or delete another. If its topics have tombstones, make both alike, and "+rebuildWords)
+	}
+	fields, _ := e.Key.Tree.(data.Object)
+	isFurther := func(m data.Member) bool { return m.Value != nil && !slices.Contains(t.idColumns, m.Name) }
+	if slices.ContainsFunc(fields, isFurther) && e.replacesRows() {
+		t.Ledger.Warn("ids of keys", "is identified by only some fields of its records' keys, so different rows may replace and delete each "+
+			"other. Unless those fields are unique, remove "+keyIDColumns+" or add the others to it, and "+rebuildWords)
+	}
 }
 
 func (t *target) planWithoutKey(e *edit, p *upsertPlan) (err error) {

@@ -5,7 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // Goal: the task learns that a topic's table upserts, whatever the settings and the topic are by now, and also if the table is idle.
@@ -73,4 +75,41 @@ func TestIDColumnsDifferFromKey(t *testing.T) {
 	a.expectWarning("")
 	a.deliver(w.record(0, `{"id":3}`, `{"id":0}`))
 	a.expectWarning("differ from those in their records' keys")
+}
+
+// Goal: a table warns if its id-columns are only a part of the keys that identify its topic's rows.
+func TestIDColumnsArePartOfKey(t *testing.T) {
+	for isCompacted, want := range map[bool]string{false: "", true: "only some fields of its records' keys"} {
+		w := newWorld(t)
+		w.info.Compacted = isCompacted
+		a := w.start(keyIDColumns, "id")
+		a.deliver(w.record(0, `{"id":1,"day":2}`, `{"id":1,"day":2}`))
+		a.expectWarning(want)
+	}
+}
+
+// Goal: unwrapped rows whose key has lost its fields are not appended in silence, unlike an outbox's events. The remedy upserts them.
+func TestCapturedRowsWithSimpleKeys(t *testing.T) {
+	for _, c := range []struct {
+		mode, eventID, warning string
+		rows                   []string
+	}{
+		{modeAuto, "", "an update adds a row", []string{"1", "2"}},
+		{modeAuto, "e", "", []string{"1", "2"}},
+		{modeAppend, "", "", []string{"1", "2"}},
+		{modeUpsert, "", "", []string{"2"}},
+	} {
+		w := newWorld(t)
+		a := w.start(keyMode, c.mode)
+		for n := 1; n <= 2; n++ {
+			r := w.record(0, "7", fmt.Sprintf(`{"id":7,"n":%d}`, n))
+			r.Headers = []record.Header{{Key: origin.Header, Value: fmt.Appendf(nil, "shop:%s@%d.1.1", origin.WhereLog, n)}}
+			if c.eventID != "" {
+				r.Headers = append(r.Headers, record.Header{Key: "id", Value: []byte(c.eventID)})
+			}
+			a.deliver(r)
+		}
+		w.expect("n", c.rows...)
+		a.expectWarning(c.warning)
+	}
 }

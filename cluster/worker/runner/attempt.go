@@ -65,7 +65,7 @@ type Attempt struct {
 	Copied func(context.Context, []*placement.Topic) bool
 	// WarnsOfFiltered reports whether a sink may keep the rows of a topic by key, and FilteredKey does not accept stale ones. It may be nil.
 	WarnsOfFiltered func(topic string) bool
-	// WarnsOfRekeyed is the same for RekeyedKey.
+	// WarnsOfRekeyed is the same for transform.RekeyedKey.
 	WarnsOfRekeyed func(topic string) bool
 	// Upserts reports whether such a sink may replace a row with a plain record of a topic that is not compacted. It may be nil.
 	Upserts func(hasKey bool) bool

@@ -6,7 +6,7 @@ package runner
 //   - A step names a field that no record has had. That ends with the first record that has it.
 //   - A filter drops the update or the deletion of a row that a sink keeps by key, so that the row stays as it was. The offset of the
 //     partition keeps that until a user sets it. A deletion needs only one of its event and its tombstone.
-//   - A step changes the key or the topic of such a row, so that rows may replace each other, or miss their changes; see
+//   - A step changes what identifies such a row, so that rows may replace each other, or miss their changes; see
 //     transform.Chain.Rekeyed. The offset keeps that too.
 
 import (
@@ -17,15 +17,13 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 const maxStepWarnings = 100
 
 // FilteredKey is the setting with which a user accepts that transforms drop changes.
 const FilteredKey = "filtered.changes"
-
-// RekeyedKey is the setting with which a user accepts that transforms change the keys or the topics of rows.
-const RekeyedKey = "rekeyed.rows"
 
 // stepWarnings has when the steps last gave each warning, in Unix seconds.
 type stepWarnings map[string]int64
@@ -126,11 +124,11 @@ const (
 	filteredWarning = filteredCause + ", so the target may keep stale rows. If that is intended, as with a filter on a column that never " +
 		"changes or a target that keeps no rows, set %s=accept. Otherwise remove the cause, or filter in an SQL view, which deletes the rows " +
 		"that stop matching. Then %s, which writes the whole topic again"
-	rekeyedCause   = "a transform has changed the keys or the destinations of rows of topic %s"
+	rekeyedCause   = "a transform has changed the key, the identifying fields or the topic of records of topic %s"
 	rekeyedWarning = rekeyedCause + ", so different rows may replace each other, and updates and deletions may miss theirs. If all records " +
-		"of a row, also its tombstone, get one key of their own and one destination, or the target keeps no rows, set %s=accept. Otherwise " +
-		"remove the cause: hide a key with MaskPattern$Key and a hash.key, and choose or split rows in SQL views. Then %s, which writes the " +
-		"whole topic again"
+		"of a row, also its tombstone, get one key of their own and one topic, or the target keeps no rows, set %s=accept. Otherwise remove " +
+		"the cause: hide a key with MaskPattern and MaskPattern$Key and one hash.key, and split rows with SQL views. Then %s, which writes " +
+		"the whole topic again. A table that was created with the wrong key has to be dropped, not only emptied"
 )
 
 func (k *sink) staleRowWarnings() (all []string) {
@@ -140,7 +138,7 @@ func (k *sink) staleRowWarnings() (all []string) {
 			all = append(all, fmt.Sprintf(filteredWarning, name, FilteredKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
 		}
 		if k.mayKeepRekeyed(p) {
-			all = append(all, fmt.Sprintf(rekeyedWarning, name, RekeyedKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
+			all = append(all, fmt.Sprintf(rekeyedWarning, name, transform.RekeyedKey, RebuildAdvice(k.Plugin.Name, k.name, name)))
 		}
 	}
 	slices.Sort(all)

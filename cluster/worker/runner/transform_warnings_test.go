@@ -101,7 +101,7 @@ func TestSinkWarnsOfFilteredChanges(t *testing.T) {
 
 // Goal: a sink that keeps rows warns of changed keys, also in its next attempt, until its offsets are set. A router by name is the control.
 func TestSinkWarnsOfRekeyedRows(t *testing.T) {
-	const warning = "a transform has changed the keys or the destinations of rows"
+	const warning = "a transform has changed the key, the identifying fields or the topic of records"
 	for _, c := range []struct {
 		kind           string
 		appends, warns bool

@@ -24,16 +24,16 @@ const (
 	OptionalKey = "optional.fields"
 	// UnmaskedKey lists the fields whose numbers may fit a pattern of MaskPattern.
 	UnmaskedKey = "unmasked.fields"
+	// RekeyedKey is "accept" if transforms may change what identifies a row.
+	RekeyedKey = "rekeyed.rows"
 )
 
 // Chain is the ordered list of a connector's single message transforms (SMTs). It is used by one goroutine at a time. A nil Chain
 // is empty.
 type Chain struct {
-	links   []link
-	dropper *link // of the last record that was dropped
-
-	rekeyed              bool   // see Rekeyed
-	oldValues, newValues []byte // of the last key that a step has changed
+	links    []link
+	dropper  *link // of the last record that was dropped
+	identity identityWatch
 
 	mu       sync.Mutex
 	warnings map[string]bool // that TakeWarnings has not returned yet
@@ -61,13 +61,14 @@ type link struct {
 	isExpr, routes bool                              // routes: an expression chooses the topic
 }
 
-// NewChain reads the settings transforms, transforms.*, predicates, predicates.*, OptionalKey and UnmaskedKey. kinds lists the types
-// that transforms.ALIAS.type may name, such as BuiltIn. Problems have fully qualified keys; if there are any, the Chain is nil.
+// NewChain reads the settings transforms, transforms.*, predicates, predicates.*, and those that accept warnings. kinds lists the
+// types that transforms.ALIAS.type may name, such as BuiltIn. Problems have fully qualified keys; if there are any, the Chain is nil.
 func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Problem) {
 	tests, problems := newTests(c)
 	names, more := aliases(c, "transforms")
 	problems = append(problems, more...)
 	chain, optional := &Chain{warnings: map[string]bool{}}, c.List(OptionalKey)
+	chain.identity.isAccepted = c[RekeyedKey] == "accept"
 	for _, alias := range names {
 		prefix := "transforms." + alias + "."
 		own := c.Below(prefix)
@@ -99,7 +100,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	before, columns := *r, newTracer(r)
 	var keys keyWatch
 	var missed []missedColumn
-	c.rekeyed = false
+	c.identity.begin()
 	for i := range c.links {
 		l := &c.links[i]
 		if l.when != nil && l.when(r) == l.negate {
@@ -131,9 +132,10 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		}
 		columns.follow(was, r.Value, l)
 		keys.follow(l, &before, key, value, r)
-		c.rekeyed = c.rekeyed || c.rekeys(l.identity, &before, topic, key, r)
+		c.identity.follow(l, &before, topic, key, value, r)
 	}
 	keys.end(r)
+	c.identity.end(&before, r)
 	for _, m := range missed {
 		m.end(r.Value, c.links)
 	}

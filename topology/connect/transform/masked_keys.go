@@ -33,10 +33,14 @@ func maskRoleOf(kind string, c connect.Config) maskRole {
 		return masksNothing
 	case side == "Value":
 		return masksValue
-	case name == maskPattern.name && c["hash.key"] != "":
+	case isHash(kind, c):
 		return masksNothing
 	}
 	return mergesKeys
+}
+
+func isHash(kind string, c connect.Config) bool {
+	return strings.HasPrefix(kind, maskPattern.name+"$") && c["hash.key"] != ""
 }
 
 // maskedText is a text of the key that a link has removed from the value.

@@ -1,23 +1,30 @@
 package transform
 
-// A sink that keeps rows identifies one by its record's topic and key. Its copy stays right only if the transforms keep different keys
-// apart, and treat all records of one key alike, also its tombstone. No memory could hold all keys, so each step is judged by itself:
+// A sink that keeps rows identifies one by its record's topic, and by its key or by some fields of its value. Its copy stays right only
+// if the transforms keep different rows apart, and treat all records of one row alike, also its tombstone. No memory could hold all keys,
+// so each step is judged by itself:
 //
-//	a step changes                                         example                                   the record is
-//	the key, and keeps its values                          ExtractField$Key of {"id":7}              safe
-//	the key, and loses or adds values                      MaskField$Key, a Cast$Key of 1.5 to int   rekeyed
-//	the key, by anything but that key                      ValueToKey, a step written in Go          rekeyed
-//	the topic, by anything but that topic                  Expr, TimestampRouter                     rekeyed
-//	either, under a predicate that is not of the topic     RecordIsTombstone                         rekeyed
+//	a step changes                                       example                                   the record is
+//	the key, and keeps its values or adds a constant     ExtractField$Key of {"id":7}              safe
+//	the key, and loses values or adds others             MaskField$Key, a Cast$Key of 1.5 to int   rekeyed
+//	the key, by anything but that key                    ValueToKey, a step written in Go          rekeyed
+//	the topic, by anything but that topic                Expr, TimestampRouter                     rekeyed
+//	either, under a predicate that is not of the topic   RecordIsTombstone                         rekeyed
+//	an identifying field of the value                    MaskPattern                               rekeyed
 //
-// A plain record without a key has no identity to lose, so its first key only needs a value.
+// A hash keeps values apart, so it is safe in a key, and in such a field unless the key stays as it is. A plain record without a key has
+// no identity to lose, so its first key only needs a value.
+//
+// A sink's runner decides what a rekeyed record means for its target. In a source the chain itself warns, of captured changes.
 
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -25,45 +32,123 @@ import (
 type identityRole struct {
 	keepsKeysApart bool // and looks only at the key and the topic
 	readsOnlyKey   bool
+	addsConstant   bool
 	readsOnlyTopic bool
-	isSelective    bool // its predicate may pass only some records of a key
+	hashes         bool
+	readsDocuments bool // it changes the keys of envelopes and tombstones, and no others
+	makesEvents    bool
+	isSelective    bool // its predicate may pass only some records of a row
 }
 
 func identityRoleOf(kind string, c connect.Config) identityRole {
 	switch kind {
 	case regexRouter.Name:
 		return identityRole{readsOnlyTopic: true}
-	case byLogicalTableRouter.Name, toLogicalTopicRouter.Name, eventRouter.Name: // an outbox has events, and no rows
+	case byLogicalTableRouter.Name, toLogicalTopicRouter.Name:
 		return identityRole{keepsKeysApart: true, readsOnlyTopic: true}
+	case eventRouter.Name:
+		return identityRole{makesEvents: true}
 	case unwrapDocument.Name:
-		return identityRole{keepsKeysApart: true}
-	case maskPattern.name + "$Key":
-		return identityRole{keepsKeysApart: c["hash.key"] != ""}
+		return identityRole{keepsKeysApart: true, readsDocuments: true}
+	case insertField.name + "$Key":
+		return identityRole{addsConstant: c["partition.field"]+c["offset.field"]+c["timestamp.field"] == ""}
+	}
+	if isHash(kind, c) {
+		return identityRole{keepsKeysApart: true, hashes: true}
 	}
 	return identityRole{readsOnlyKey: strings.HasSuffix(kind, "$Key")}
 }
 
-// Rekeyed reports whether the last record that Apply has kept may now have the key of another row, or a key or a topic that other
-// records of its own row do not get.
-func (c *Chain) Rekeyed() bool { return c != nil && c.rekeyed }
+// identityWatch follows one record at a time through a chain.
+type identityWatch struct {
+	idFields   []string
+	isAccepted bool // by RekeyedKey
 
-// rekeys takes the record as it entered the chain, its topic and key before a link, and the link's result.
-func (c *Chain) rekeys(role identityRole, entered *connect.Record, topic string, key data.Value, r *connect.Record) bool {
+	by                   *link // the first that has rekeyed the record
+	idHasher             *link
+	hasMask              bool   // a link may have masked the value without a hash
+	oldValues, newValues []byte // of the last key that a link has changed
+}
+
+// IdentifyBy names the fields of values by which a sink may identify its rows. Call it before Apply.
+func (c *Chain) IdentifyBy(fields []string) { c.identity.idFields = fields }
+
+// Rekeyed reports whether the last record that Apply has kept may now be taken for another row, or for a row other than that of its
+// earlier versions and its tombstone.
+func (c *Chain) Rekeyed() bool { return c != nil && c.identity.by != nil }
+
+func (w *identityWatch) begin() { w.by, w.idHasher, w.hasMask = nil, nil, false }
+
+// follow takes the record as it entered the chain, its topic, key and value before a link, and the link's result.
+func (w *identityWatch) follow(l *link, entered *connect.Record, topic string, key, value data.Value, r *connect.Record) {
+	if w.by != nil {
+		return
+	}
+	isMoved := r.Topic != topic && (l.identity.isSelective || !l.identity.readsOnlyTopic)
+	if isMoved || w.changesKey(l.identity, entered, key, r.Key) || w.changesID(l, value, r.Value) {
+		w.by = l
+	}
+}
+
+func (w *identityWatch) changesKey(role identityRole, entered *connect.Record, was, now data.Value) bool {
 	switch {
-	case r.Topic != topic && (role.isSelective || !role.readsOnlyTopic):
-		return true
-	case reflect.DeepEqual(key.Tree, r.Key.Tree):
-		return false
-	case key.Tree == nil && entered.StoredKey == nil && !isCapturedChange(entered):
-		c.newValues = appendValues(c.newValues[:0], r.Key.Tree)
-		return len(c.newValues) == 0
+	case reflect.DeepEqual(was.Tree, now.Tree):
+		return role.readsDocuments && isOtherInTombstone(now)
+	case was.Tree == nil && entered.StoredKey == nil && !isCapturedChange(entered):
+		w.newValues = appendValues(w.newValues[:0], now.Tree)
+		return len(w.newValues) == 0
 	case role.isSelective:
 		return true
-	case role.readsOnlyKey:
-		c.oldValues, c.newValues = appendValues(c.oldValues[:0], key.Tree), appendValues(c.newValues[:0], r.Key.Tree)
-		return !bytes.Equal(c.oldValues, c.newValues)
+	case role.readsOnlyKey, role.addsConstant:
+		w.oldValues, w.newValues = appendValues(w.oldValues[:0], was.Tree), appendValues(w.newValues[:0], now.Tree)
+		return !bytes.HasPrefix(w.newValues, w.oldValues) || !role.addsConstant && len(w.newValues) > len(w.oldValues)
 	}
 	return !role.keepsKeysApart
+}
+
+// isOtherInTombstone reports whether ExtractNewDocumentState would change a key.
+func isOtherInTombstone(key data.Value) bool {
+	other, err := new(documents).key(key)
+	return err != nil || !reflect.DeepEqual(key.Tree, other.Tree)
+}
+
+// changesID also suspects a field that appears after a mask, which may have changed it under another name.
+func (w *identityWatch) changesID(l *link, was, now data.Value) bool {
+	if len(w.idFields) == 0 {
+		return false
+	}
+	was, _ = change.Row(was)
+	now, _ = change.Row(now)
+	isChanged := slices.ContainsFunc(w.idFields, func(name string) bool {
+		before, _ := was.Field(name)
+		after, _ := now.Field(name)
+		if before.Tree == nil || after.Tree == nil {
+			return after.Tree != nil && w.hasMask
+		}
+		return !reflect.DeepEqual(before.Tree, after.Tree) && !bytes.Equal(appendValues(nil, before.Tree), appendValues(nil, after.Tree))
+	})
+	w.hasMask = w.hasMask || l.role == masksValue && !l.identity.hashes
+	if isChanged && l.identity.hashes && !l.identity.isSelective {
+		w.idHasher = l
+		return false
+	}
+	return isChanged
+}
+
+// end takes the record before and after the chain.
+func (w *identityWatch) end(entered, r *connect.Record) {
+	if w.by == nil && w.idHasher != nil && r.Key.Tree != nil && reflect.DeepEqual(entered.Key.Tree, r.Key.Tree) {
+		w.by = w.idHasher // a tombstone would name its row without the hash
+	}
+	isInSource := entered.Place.Topic == ""
+	if w.by == nil || !isInSource || w.isAccepted || !isCapturedChange(entered) {
+		return
+	}
+	if hasOwnWarning := w.by.role == mergesKeys; !hasOwnWarning && !w.by.identity.makesEvents {
+		w.by.warn("it changes the keys or the topics of captured changes, so in a copy different rows may replace each other, and updates " +
+			"and deletes may miss theirs: remove it and copy the table again, or, if no sink or table keeps these rows by key, set " +
+			RekeyedKey + "=accept")
+	}
 }
 
 // appendValues appends the texts of a key's fields that are not null, without their names and nesting.

@@ -10,31 +10,34 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
-// Goal: a chain reports exactly those transforms that merge or split rows. Method: several versions and a tombstone of each of some keys
-// go through it, and their results show whether each key still has one identity of its own.
+// Goal: a chain reports the transforms that merge or split rows, and not the usual harmless ones. Method: several versions and a
+// tombstone of each of some keys go through it, and their results show whether each key still has one identity of its own.
 func TestRekeyedRows(t *testing.T) {
 	const notTombstone, ofTopic = " ; if=RecordIsTombstone ; negate=true", " ; if=TopicNameMatches ; if.pattern=t"
 	for line, want := range map[string]bool{
-		"MaskField ; fields=n":                                               false,
-		"ReplaceField$Key ; renames=id:number":                               false,
-		"ReplaceField$Key ; exclude=former" + ofTopic:                        false,
-		"HoistField$Key ; field=k || Flatten$Key":                            false,
-		"Cast$Key ; spec=id:string":                                          false,
-		"MaskPattern$Key ; hash.key=k":                                       false,
-		"RegexRouter ; regex=t ; replacement=u" + ofTopic:                    false,
-		"ByLogicalTableRouter ; topic.regex=t ; topic.replacement=u":         false,
-		"ReplaceField$Key ; exclude=id,owner,former":                         true,
-		"ExtractField$Key ; field=owner":                                     true,
-		"MaskField$Key ; fields=id":                                          true,
-		"MaskPattern$Key":                                                    true,
-		"Cast$Key ; spec=id:int8":                                            true,
-		"InsertField$Key ; timestamp.field=at":                               true,
-		"HoistField$Key ; field=k" + notTombstone:                            true,
-		"ValueToKey ; fields=n":                                              true,
-		"ValueToKey ; fields=missing":                                        true,
-		"ValueToKey ; fields=o || ExtractField$Key ; field=o" + notTombstone: true,
-		"TimestampRouter":                                                    true,
-		"RegexRouter ; regex=t ; replacement=u" + notTombstone:               true,
+		"MaskField ; fields=n":                                                    false,
+		"ReplaceField$Key ; renames=id:number":                                    false,
+		"ReplaceField$Key ; exclude=former" + ofTopic:                             false,
+		"HoistField$Key ; field=k || Flatten$Key":                                 false,
+		"Cast$Key ; spec=id:string":                                               false,
+		"MaskPattern$Key ; hash.key=k":                                            false,
+		"RegexRouter ; regex=t ; replacement=u" + ofTopic:                         false,
+		"ByLogicalTableRouter ; topic.regex=t ; topic.replacement=u":              false,
+		"ReplaceField$Key ; exclude=id,owner,former":                              true,
+		"ExtractField$Key ; field=owner":                                          true,
+		"MaskField$Key ; fields=id":                                               true,
+		"MaskPattern$Key":                                                         true,
+		"Cast$Key ; spec=id:int8":                                                 true,
+		"InsertField$Key ; timestamp.field=at":                                    true,
+		"HoistField$Key ; field=k" + notTombstone:                                 true,
+		"ValueToKey ; fields=n":                                                   true,
+		"ValueToKey ; fields=missing":                                             true,
+		"ValueToKey ; fields=n || ExtractField$Key ; field=n" + notTombstone:      true,
+		"InsertField$Key ; static.field=shop ; static.value=x ; topic.field=from": false,
+		"InsertField$Key ; static.field=owner ; static.value=x":                   true,
+		"ToLogicalTopicRouter ; topic.regex=t ; topic.replacement=u":              false,
+		"TimestampRouter":                                                         true,
+		"RegexRouter ; regex=t ; replacement=u" + notTombstone:                    true,
 	} {
 		chain, isReported, isWrong := chainOf(t, line), false, false
 		owners, identities := map[string]int{}, map[int]string{}
@@ -60,9 +63,11 @@ func TestRekeyedRows(t *testing.T) {
 }
 
 // Goal: a record without a key may get one, unless that tells no rows apart, or the record has an identity that its key does not show.
-func TestFirstKeyOfRecord(t *testing.T) {
+// Nor may a plain record keep a key that its tombstone would lose.
+func TestKeysOfPlainRecords(t *testing.T) {
 	const usual = "ValueToKey ; fields=id || ExtractField$Key ; field=id"
 	row := data.Object{{Name: "id", Value: int64(7)}}
+	document := data.Value{Tree: data.Object{{Name: "_id", Value: "7"}}}
 	update := data.Object{{Name: "before", Value: row}, {Name: "after", Value: row}, {Name: "op", Value: "u"}}
 	for _, c := range []struct {
 		line string
@@ -74,6 +79,7 @@ func TestFirstKeyOfRecord(t *testing.T) {
 		{"ValueToKey ; fields=missing", connect.Record{Value: data.Value{Tree: row}}, true},
 		{"ValueToKey ; fields=id || MaskField$Key ; fields=id", connect.Record{Value: data.Value{Tree: row}}, true},
 		{usual, connect.Record{StoredKey: []byte("read as null"), Value: data.Value{Tree: row}}, true},
+		{"ExtractNewDocumentState", connect.Record{Key: document, Value: data.Value{Tree: row}}, true},
 		{"Unwrap || " + usual, connect.Record{Value: data.Value{Tree: update}}, true},
 	} {
 		chain := chainOf(t, c.line)
@@ -83,5 +89,63 @@ func TestFirstKeyOfRecord(t *testing.T) {
 	}
 	if (*transform.Chain)(nil).Rekeyed() {
 		t.Error("an empty chain changes keys")
+	}
+}
+
+// Goal: a change of a field that identifies rows counts like one of the key, also under another name.
+func TestIdentifyingFieldsOfValue(t *testing.T) {
+	const hash = "MaskPattern ; hash.key=k"
+	for _, c := range []struct {
+		line, id     string
+		hasKey, want bool
+	}{
+		{"MaskPattern", "email", false, true},
+		{"MaskPattern", "n", true, false},
+		{"Cast ; spec=n:string", "n", true, false},
+		{"ReplaceField ; renames=email:mail", "mail", true, false},
+		{"MaskPattern || ReplaceField ; renames=email:mail", "mail", true, true},
+		{hash, "email", false, false},
+		{hash, "email", true, true},
+		{hash + " || MaskPattern$Key ; hash.key=k", "email", true, false},
+	} {
+		r := connect.Record{Value: data.Value{Tree: data.Object{{Name: "email", Value: "ann@example.org"}, {Name: "n", Value: int64(7)}}}}
+		if c.hasKey {
+			r.Key = data.Text("ann@example.org")
+		}
+		chain := chainOf(t, c.line)
+		chain.IdentifyBy([]string{c.id})
+		if _, err := chain.Apply(&r); err != nil || chain.Rekeyed() != c.want {
+			t.Errorf("%+v: %t, %v", c, chain.Rekeyed(), err)
+		}
+	}
+}
+
+// Goal: a source warns of rekeyed changes unless that is accepted, or they are an outbox's. A sink leaves all that to its runner.
+func TestRekeyedChangesInSource(t *testing.T) {
+	row := data.Object{
+		{Name: "id", Value: int64(7)}, {Name: "aggregatetype", Value: "a"}, {Name: "aggregateid", Value: "b"}, {Name: "payload", Value: "c"},
+	}
+	insert := data.Object{{Name: "before"}, {Name: "after", Value: row}, {Name: "source", Value: data.Object{}}, {Name: "op", Value: "c"}}
+	for _, c := range []struct {
+		line, setting, readFrom string
+		isRekeyed, warns        bool
+	}{
+		{"Unwrap || ValueToKey ; fields=aggregateid", "", "", true, true},
+		{"Unwrap || ValueToKey ; fields=aggregateid", "accept", "", true, false},
+		{"Unwrap || ValueToKey ; fields=aggregateid", "", "t", true, false},
+		{"Unwrap ; route.by.field=aggregatetype", "", "", true, true},
+		{"Unwrap || ValueToKey ; fields=id || ExtractField$Key ; field=id", "", "", false, false},
+		{"ExtractNewDocumentState", "", "", false, false},
+		{"EventRouter", "", "", true, false},
+	} {
+		settings := settingsOf(c.line)
+		settings[transform.RekeyedKey] = c.setting
+		chain, problems := transform.NewChain(settings, transform.BuiltIn())
+		r := connect.Record{Topic: "t", Key: data.Value{Tree: row[:1]}, Value: data.Value{Tree: insert}}
+		r.Place.Topic = c.readFrom
+		_, err := chain.Apply(&r)
+		if warnings := chain.TakeWarnings(); problems != nil || err != nil || chain.Rekeyed() != c.isRekeyed || (len(warnings) > 0) != c.warns {
+			t.Errorf("%+v: %t, %q, %v, %v", c, chain.Rekeyed(), warnings, problems, err)
+		}
 	}
 }
