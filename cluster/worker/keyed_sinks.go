@@ -51,8 +51,8 @@ func (s *setup) upserts(hasKey bool) bool {
 	return false
 }
 
-// valueField matches a placeholder of redis.key.
-var valueField = regexp.MustCompile(`\$\{value\.([^.}]+)`)
+// valueField matches a placeholder of redis.key, and has its path in the row.
+var valueField = regexp.MustCompile(`\$\{value\.(?:after\.|before\.)?([^}]+)`)
 
 // idFields returns the fields of values by which the settings identify a sink's rows.
 func (s *setup) idFields() (names []string) {

@@ -40,7 +40,7 @@ func TestIDFieldsOfSinks(t *testing.T) {
 	for line, want := range map[string]string{
 		"iceberg-sink iceberg.tables.default-id-columns=a,b": "a,b", "iceberg-sink iceberg.table.t.id-columns=a": "a",
 		"sql-sink pk.fields=a": "a", "mongodb-sink": "_id", "mongodb-sink document.id=key": "", "http-sink pk.fields=a": "",
-		"redis-sink redis.key=${key.k}:${value.a}:${value.b.c}": "a,b",
+		"redis-sink redis.key=${key.k}:${value.after.a}:${value.b.c}": "a,b.c",
 	} {
 		name, setting, _ := strings.Cut(line, " ")
 		key, value, _ := strings.Cut(setting, "=")

@@ -81,9 +81,7 @@ func (e *edit) replacesRows() bool {
 
 // isOutboxEvent recognizes the header with which EventRouter identifies an event among those of its key.
 func (e *edit) isOutboxEvent() bool {
-	return slices.ContainsFunc(e.Headers, func(h record.Header) bool {
-		return h.Key == "id" && !bytes.Equal(h.Value, data.AppendText(nil, e.Key))
-	})
+	return slices.ContainsFunc(e.Headers, func(h record.Header) bool { return h.Key == "id" })
 }
 
 // decide sets the mode and the shape of a table by its first records.
@@ -164,7 +162,7 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	case e.topic.Stream || t.sink.task.Config[keyMode] != modeAuto:
 	case e.captured && e.StoredKey != nil && !e.isOutboxEvent():
 		t.Ledger.Warn("versions", "is appended to, because the keys of its captured rows have no fields, as after ExtractField$Key. So an "+
-			"update adds a row, and a delete removes none: if it should equal its source, build it again with mode=upsert")
+			"update adds a row, and a delete removes none. Unless they are events, as of an outbox, build it again with mode=upsert")
 	case e.Value.Tree == nil && row.Key != nil:
 		t.Ledger.Warn("tombstones", "is appended to, so its topic's tombstones delete no rows: if they should, build it again with mode=upsert")
 	}

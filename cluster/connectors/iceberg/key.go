@@ -63,8 +63,8 @@ func (t *target) planUpsert(e *edit, gone bool) (p upsertPlan, err error) {
 	_, hasFields := key.Tree.(data.Object)
 	mayUseFields := !t.Ledger.Raw && !t.hasTextKey()
 	// A compacted topic takes only records with a key, so one without is from before it was compacted. A key may still be read as
-	// null, as under a SQL declaration without key columns.
-	hasUnreadKey := e.topic.Compacted && e.StoredKey != nil
+	// null, as under a SQL declaration without key columns. An unwrapped captured row has no other way to name its former version.
+	hasUnreadKey := (e.topic.Compacted || e.captured && e.Op == "") && e.StoredKey != nil
 	switch isChange := e.captured || e.Op != ""; {
 	case t.idColumns != nil:
 		return p, t.planByColumns(e, &p)

@@ -93,17 +93,22 @@ func TestCapturedRowsWithSimpleKeys(t *testing.T) {
 	for _, c := range []struct {
 		mode, eventID, warning string
 		rows                   []string
+		isReadAsNull           bool
 	}{
-		{modeAuto, "", "an update adds a row", []string{"1", "2"}},
-		{modeAuto, "e", "", []string{"1", "2"}},
-		{modeAppend, "", "", []string{"1", "2"}},
-		{modeUpsert, "", "", []string{"2"}},
+		{modeAuto, "", "an update adds a row", []string{"1", "2"}, false},
+		{modeAuto, "7", "", []string{"1", "2"}, false},
+		{modeAppend, "", "", []string{"1", "2"}, false},
+		{modeUpsert, "", "", []string{"2"}, false},
+		{modeUpsert, "", "", []string{"2"}, true},
 	} {
 		w := newWorld(t)
 		a := w.start(keyMode, c.mode)
 		for n := 1; n <= 2; n++ {
 			r := w.record(0, "7", fmt.Sprintf(`{"id":7,"n":%d}`, n))
 			r.Headers = []record.Header{{Key: origin.Header, Value: fmt.Appendf(nil, "shop:%s@%d.1.1", origin.WhereLog, n)}}
+			if c.isReadAsNull {
+				r.Key.Tree = nil
+			}
 			if c.eventID != "" {
 				r.Headers = append(r.Headers, record.Header{Key: "id", Value: []byte(c.eventID)})
 			}

@@ -100,7 +100,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	before, columns := *r, newTracer(r)
 	var keys keyWatch
 	var missed []missedColumn
-	c.identity.begin()
+	c.identity.begin(r)
 	for i := range c.links {
 		l := &c.links[i]
 		if l.when != nil && l.when(r) == l.negate {
@@ -132,7 +132,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		}
 		columns.follow(was, r.Value, l)
 		keys.follow(l, &before, key, value, r)
-		c.identity.follow(l, &before, topic, key, value, r)
+		c.identity.follow(l, &before, topic, key, r)
 	}
 	keys.end(r)
 	c.identity.end(&before, r)

@@ -12,10 +12,11 @@ package transform
 //	either, under a predicate that is not of the topic   RecordIsTombstone                         rekeyed
 //	an identifying field of the value                    MaskPattern                               rekeyed
 //
-// A hash keeps values apart, so it is safe in a key, and in such a field unless the key stays as it is. A plain record without a key has
-// no identity to lose, so its first key only needs a value.
+// A hash keeps values apart, so it is safe in a key, and in such a field, as long as the row still repeats its key. A plain record without
+// a key has no identity to lose, so its first key only needs a value.
 //
-// A sink's runner decides what a rekeyed record means for its target. In a source the chain itself warns, of captured changes.
+// A sink's runner decides what a rekeyed record means for its target. In a source the chain itself warns, of the keys of captured changes.
+// Their topics are left to the capture, which sees whether a row really moves.
 
 import (
 	"bytes"
@@ -65,27 +66,35 @@ type identityWatch struct {
 	isAccepted bool // by RekeyedKey
 
 	by                   *link // the first that has rekeyed the record
-	idHasher             *link
-	hasMask              bool   // a link may have masked the value without a hash
-	oldValues, newValues []byte // of the last key that a link has changed
+	hasher               *link
+	hasMask              bool     // a link may have masked the value without a hash
+	ids                  []string // the last text that each of idFields has had
+	oldValues, newValues []byte   // of the last key that a link has changed
 }
 
-// IdentifyBy names the fields of values by which a sink may identify its rows. Call it before Apply.
-func (c *Chain) IdentifyBy(fields []string) { c.identity.idFields = fields }
+// IdentifyBy names the fields of values by which a sink may identify its rows; they may be paths. Call it before Apply.
+func (c *Chain) IdentifyBy(fields []string) {
+	c.identity.idFields, c.identity.ids = fields, make([]string, len(fields))
+}
 
 // Rekeyed reports whether the last record that Apply has kept may now be taken for another row, or for a row other than that of its
 // earlier versions and its tombstone.
 func (c *Chain) Rekeyed() bool { return c != nil && c.identity.by != nil }
 
-func (w *identityWatch) begin() { w.by, w.idHasher, w.hasMask = nil, nil, false }
+func (w *identityWatch) begin(r *connect.Record) {
+	w.by, w.hasher, w.hasMask = nil, nil, false
+	for i, name := range w.idFields {
+		w.ids[i] = idIn(r.Value, name)
+	}
+}
 
-// follow takes the record as it entered the chain, its topic, key and value before a link, and the link's result.
-func (w *identityWatch) follow(l *link, entered *connect.Record, topic string, key, value data.Value, r *connect.Record) {
+// follow takes the record as it entered the chain, its topic and key before a link, and the link's result.
+func (w *identityWatch) follow(l *link, entered *connect.Record, topic string, key data.Value, r *connect.Record) {
 	if w.by != nil {
 		return
 	}
-	isMoved := r.Topic != topic && (l.identity.isSelective || !l.identity.readsOnlyTopic)
-	if isMoved || w.changesKey(l.identity, entered, key, r.Key) || w.changesID(l, value, r.Value) {
+	isMoved := r.Topic != topic && isOfSink(entered) && (l.identity.isSelective || !l.identity.readsOnlyTopic)
+	if isMoved || w.changesKey(l.identity, entered, key, r.Key) || w.changesID(l, entered, r.Value) {
 		w.by = l
 	}
 }
@@ -112,43 +121,67 @@ func isOtherInTombstone(key data.Value) bool {
 	return err != nil || !reflect.DeepEqual(key.Tree, other.Tree)
 }
 
-// changesID also suspects a field that appears after a mask, which may have changed it under another name.
-func (w *identityWatch) changesID(l *link, was, now data.Value) bool {
-	if len(w.idFields) == 0 {
-		return false
+func (w *identityWatch) changesID(l *link, entered *connect.Record, value data.Value) bool {
+	if l.identity.hashes {
+		w.hasher = l
 	}
-	was, _ = change.Row(was)
-	now, _ = change.Row(now)
-	isChanged := slices.ContainsFunc(w.idFields, func(name string) bool {
-		before, _ := was.Field(name)
-		after, _ := now.Field(name)
-		if before.Tree == nil || after.Tree == nil {
-			return after.Tree != nil && w.hasMask
-		}
-		return !reflect.DeepEqual(before.Tree, after.Tree) && !bytes.Equal(appendValues(nil, before.Tree), appendValues(nil, after.Tree))
-	})
 	w.hasMask = w.hasMask || l.role == masksValue && !l.identity.hashes
-	if isChanged && l.identity.hashes && !l.identity.isSelective {
-		w.idHasher = l
-		return false
+	for i, name := range w.idFields {
+		was, now := w.ids[i], idIn(value, name)
+		if now == "" || now == was {
+			continue
+		}
+		w.ids[i] = now
+		isHashed := l.identity.hashes && !l.identity.isSelective
+		// A new field may be a masked one under another name.
+		mayBeMasked := was == "" && w.hasMask && countField(fieldsOfKey(entered.Value), "", strings.TrimSuffix(now, "\x00")) == 0
+		if was != "" && !isHashed || mayBeMasked {
+			return true
+		}
 	}
-	return isChanged
+	return false
+}
+
+// idIn returns the values of a field of a row, or "". It reads names as loosely as any sink does: in any case, and as paths.
+func idIn(value data.Value, name string) string {
+	row, _ := change.Row(data.Value{Tree: fieldsOfKey(value)})
+	fields, _ := row.Tree.(data.Object)
+	return string(appendNamed(nil, fields, name))
+}
+
+func appendNamed(dst []byte, fields data.Object, path string) []byte {
+	first, rest, isPath := strings.Cut(path, ".")
+	for _, f := range fields {
+		if inner, isObject := f.Value.(data.Object); strings.EqualFold(f.Name, path) {
+			dst = appendValues(dst, f.Value)
+		} else if isPath && isObject && f.Name == first {
+			dst = appendNamed(dst, inner, rest)
+		}
+	}
+	return dst
 }
 
 // end takes the record before and after the chain.
 func (w *identityWatch) end(entered, r *connect.Record) {
-	if w.by == nil && w.idHasher != nil && r.Key.Tree != nil && reflect.DeepEqual(entered.Key.Tree, r.Key.Tree) {
-		w.by = w.idHasher // a tombstone would name its row without the hash
+	if w.by == nil && w.hasher != nil && len(w.idFields) > 0 && repeatsKey(entered) && !repeatsKey(r) {
+		w.by = w.hasher // a tombstone would name its row by another text
 	}
-	isInSource := entered.Place.Topic == ""
-	if w.by == nil || !isInSource || w.isAccepted || !isCapturedChange(entered) {
+	if w.by == nil || isOfSink(entered) || w.isAccepted || !isCapturedChange(entered) {
 		return
 	}
 	if hasOwnWarning := w.by.role == mergesKeys; !hasOwnWarning && !w.by.identity.makesEvents {
-		w.by.warn("it changes the keys or the topics of captured changes, so in a copy different rows may replace each other, and updates " +
-			"and deletes may miss theirs: remove it and copy the table again, or, if no sink or table keeps these rows by key, set " +
-			RekeyedKey + "=accept")
+		w.by.warn("it changes the keys of captured changes, so in a copy different rows may replace each other, and updates and deletes " +
+			"may miss theirs: remove it and copy the table again, or, if no sink or table keeps these rows by key, set " + RekeyedKey + "=accept")
 	}
+}
+
+// repeatsKey reports whether a record's value has all the values of its key.
+func repeatsKey(r *connect.Record) bool {
+	value := fieldsOfKey(r.Value)
+	return !slices.ContainsFunc(fieldsOfKey(r.Key), func(f data.Member) bool {
+		text := textOf(f.Value)
+		return text != "" && countField(value, "", text) == 0
+	})
 }
 
 // appendValues appends the texts of a key's fields that are not null, without their names and nesting.

@@ -47,6 +47,7 @@ func TestRekeyedRows(t *testing.T) {
 			}
 			for day, value := range []any{data.Object{{Name: "n", Value: int64(1)}}, data.Object{{Name: "n", Value: int64(2)}}, nil} {
 				r := connect.Record{Topic: "t", Key: data.Value{Tree: key}, Value: data.Value{Tree: value}, Time: time.Unix(int64(day)*86400, 0)}
+				r.Place.Topic = r.Topic
 				if _, err := chain.Apply(&r); err != nil {
 					t.Fatalf("%s: %v", line, err)
 				}
@@ -104,7 +105,16 @@ func TestIdentifyingFieldsOfValue(t *testing.T) {
 		{"Cast ; spec=n:string", "n", true, false},
 		{"ReplaceField ; renames=email:mail", "mail", true, false},
 		{"MaskPattern || ReplaceField ; renames=email:mail", "mail", true, true},
+		{"MaskPattern || ReplaceField ; renames=n:id", "id", true, false},
+		{"MaskPattern", "EMAIL", false, true},
+		{"HoistField ; field=user || MaskPattern", "user.email", false, true},
+		{"HoistField ; field=user || MaskPattern", "user.n", false, false},
+		{"ReplaceField ; exclude=n || InsertField ; static.field=n ; static.value=1", "n", false, true},
 		{hash, "email", false, false},
+		{hash + " || HoistField$Key ; field=k", "email", true, true},
+		{hash + " || MaskPattern$Key ; hash.key=other", "email", true, true},
+		{hash + " || ReplaceField ; renames=email:mail", "mail", true, true},
+		{"MaskPattern$Key ; hash.key=k", "email", true, true},
 		{hash, "email", true, true},
 		{hash + " || MaskPattern$Key ; hash.key=k", "email", true, false},
 	} {
@@ -117,6 +127,11 @@ func TestIdentifyingFieldsOfValue(t *testing.T) {
 		if _, err := chain.Apply(&r); err != nil || chain.Rekeyed() != c.want {
 			t.Errorf("%+v: %t, %v", c, chain.Rekeyed(), err)
 		}
+	}
+	chain := chainOf(t, "MaskPattern")
+	chain.IdentifyBy([]string{"email"})
+	if _, err := chain.Apply(&connect.Record{Value: data.Bytes([]byte(`{"email":"ann@example.org"}`))}); err != nil || !chain.Rekeyed() {
+		t.Errorf("JSON that its converter leaves as bytes: %t, %v", chain.Rekeyed(), err)
 	}
 }
 
@@ -133,7 +148,8 @@ func TestRekeyedChangesInSource(t *testing.T) {
 		{"Unwrap || ValueToKey ; fields=aggregateid", "", "", true, true},
 		{"Unwrap || ValueToKey ; fields=aggregateid", "accept", "", true, false},
 		{"Unwrap || ValueToKey ; fields=aggregateid", "", "t", true, false},
-		{"Unwrap ; route.by.field=aggregatetype", "", "", true, true},
+		{"Unwrap ; route.by.field=aggregatetype", "", "", false, false},
+		{"Unwrap ; route.by.field=aggregatetype", "", "t", true, false},
 		{"Unwrap || ValueToKey ; fields=id || ExtractField$Key ; field=id", "", "", false, false},
 		{"ExtractNewDocumentState", "", "", false, false},
 		{"EventRouter", "", "", true, false},
