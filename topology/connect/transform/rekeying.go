@@ -12,8 +12,8 @@ package transform
 //	either, under a predicate that is not of the topic   RecordIsTombstone                         rekeyed
 //	an identifying field of the value                    MaskPattern                               rekeyed
 //
-// A hash keeps values apart, so it is safe in a key, and in such a field, as long as the row still repeats its key. A plain record without
-// a key has no identity to lose, so its first key only needs a value.
+// A hash keeps values apart, so it is safe in a key, and in such a field, unless the key has that field's value and only one of the two is
+// hashed. A plain record without a key has no identity to lose, so its first key only needs a value.
 //
 // A sink's runner decides what a rekeyed record means for its target. In a source the chain itself warns, of the keys of captured changes.
 // Their topics are left to the capture, which sees whether a row really moves.
@@ -134,7 +134,7 @@ func (w *identityWatch) changesID(l *link, entered *connect.Record, value data.V
 		w.ids[i] = now
 		isHashed := l.identity.hashes && !l.identity.isSelective
 		// A new field may be a masked one under another name.
-		mayBeMasked := was == "" && w.hasMask && countField(fieldsOfKey(entered.Value), "", strings.TrimSuffix(now, "\x00")) == 0
+		mayBeMasked := was == "" && w.hasMask && !hasValues(entered.Value, now)
 		if was != "" && !isHashed || mayBeMasked {
 			return true
 		}
@@ -163,8 +163,8 @@ func appendNamed(dst []byte, fields data.Object, path string) []byte {
 
 // end takes the record before and after the chain.
 func (w *identityWatch) end(entered, r *connect.Record) {
-	if w.by == nil && w.hasher != nil && len(w.idFields) > 0 && repeatsKey(entered) && !repeatsKey(r) {
-		w.by = w.hasher // a tombstone would name its row by another text
+	if w.by == nil && w.hasher != nil && slices.ContainsFunc(w.idFields, func(name string) bool { return leavesKey(name, entered, r) }) {
+		w.by = w.hasher
 	}
 	if w.by == nil || isOfSink(entered) || w.isAccepted || !isCapturedChange(entered) {
 		return
@@ -175,13 +175,21 @@ func (w *identityWatch) end(entered, r *connect.Record) {
 	}
 }
 
-// repeatsKey reports whether a record's value has all the values of its key.
-func repeatsKey(r *connect.Record) bool {
-	value := fieldsOfKey(r.Value)
-	return !slices.ContainsFunc(fieldsOfKey(r.Key), func(f data.Member) bool {
-		text := textOf(f.Value)
-		return text != "" && countField(value, "", text) == 0
-	})
+// leavesKey reports whether the key had the value of a field, and no longer has it, so that a tombstone would name its row by another text.
+func leavesKey(name string, entered, r *connect.Record) bool {
+	was, now := idIn(entered.Value, name), idIn(r.Value, name)
+	switch {
+	case now == "" || r.Key.Tree == nil || hasValues(r.Key, now):
+		return false
+	case was == "": // it had another name, so its former value is known only if that is unchanged
+		return !hasValues(entered.Value, now) || hasValues(entered.Key, now)
+	}
+	return hasValues(entered.Key, was)
+}
+
+// hasValues reports whether a key or a value has some texts of appendValues.
+func hasValues(v data.Value, texts string) bool {
+	return bytes.Contains(appendValues([]byte{0}, fieldsOfKey(v)), []byte("\x00"+texts))
 }
 
 // appendValues appends the texts of a key's fields that are not null, without their names and nesting.

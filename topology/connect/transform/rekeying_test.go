@@ -135,6 +135,37 @@ func TestIdentifyingFieldsOfValue(t *testing.T) {
 	}
 }
 
+// Goal: a hash is judged by the identifying field alone, in all records of a captured row, whatever else its key has.
+func TestHashesOfCapturedRows(t *testing.T) {
+	const hash, hashKey = " || MaskPattern ; hash.key=k", " || MaskPattern$Key ; hash.key=k"
+	row := data.Object{{Name: "email", Value: "ann@example.org"}, {Name: "id", Value: int64(7)}, {Name: "login", Value: "ann@example.org"}}
+	key := data.Object{row[0], row[1], {Name: "shard", Value: "s"}}
+	for _, c := range []struct {
+		line, id string
+		want     bool
+	}{
+		{"Unwrap" + hash, "id", false},
+		{"Unwrap" + hash + hashKey, "email", false},
+		{"Unwrap" + hash + " || InsertField$Key ; static.field=shop ; static.value=x", "id", false},
+		{"Unwrap" + hash + " ; fields=email", "email", true},
+		{"Unwrap" + hash + " || HoistField$Key ; field=k", "email", true},
+	} {
+		chain, isReported := chainOf(t, c.line), false
+		chain.IdentifyBy([]string{c.id})
+		for op, side := range map[string]int{"c": 1, "d": 0} {
+			envelope := data.Object{{Name: "before"}, {Name: "after"}, {Name: "source", Value: data.Object{}}, {Name: "op", Value: op}}
+			envelope[side].Value = row
+			if _, err := chain.Apply(&connect.Record{Key: data.Value{Tree: key}, Value: data.Value{Tree: envelope}}); err != nil {
+				t.Fatal(err)
+			}
+			isReported = isReported || chain.Rekeyed()
+		}
+		if isReported != c.want {
+			t.Errorf("%+v: reported %t", c, isReported)
+		}
+	}
+}
+
 // Goal: a source warns of rekeyed changes unless that is accepted, or they are an outbox's. A sink leaves all that to its runner.
 func TestRekeyedChangesInSource(t *testing.T) {
 	row := data.Object{
