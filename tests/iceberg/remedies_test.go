@@ -343,6 +343,30 @@ func TestTransformMergesKeys(t *testing.T) {
 	w.awaitWarning("may lack rows or keep stale ones: " + cause)
 }
 
+// Goal: an outbox's events are appended without a warning, also after its rows are deleted. A dropped update is the control.
+func TestOutboxIsCleanedUp(t *testing.T) {
+	t.Parallel()
+	const insert = `INSERT INTO outbox VALUES (DEFAULT, 'order', '1', '{"paid":true}');`
+	w := newWorld(t, inFolder, 1)
+	d := w.capture("CREATE TABLE outbox (id serial PRIMARY KEY, aggregatetype text, aggregateid text, payload text);"+insert, settings{
+		"transforms": "o", "transforms.o.type": "EventRouter", "transforms.o.route.topic.replacement": "events",
+		"transforms.o.table.expand.json.payload": "true", "transforms.o.table.op.invalid.behavior": "warn",
+	})
+	w.putSink(settings{"topics": "events"})
+	events := []row{{"paid": true}}
+	w.awaitRows("events", events, ownColumns...)
+	for _, cleanup := range []string{"DELETE FROM outbox", "TRUNCATE outbox", "DELETE FROM outbox"} {
+		d.run(cleanup + ";" + insert)
+		events = append(events, events[0])
+		w.awaitRows("events", events, ownColumns...)
+	}
+	if status := w.status(); status.Degraded.Any() || len(w.task().Warnings) > 0 {
+		t.Errorf("%+v", status)
+	}
+	d.run("UPDATE outbox SET payload = '{}'")
+	w.awaitWarning("a transform has dropped some of its changes")
+}
+
 // Goal: the records that wait for their commit outlast their topic. Method: no commit would be due before the test's deadline.
 func TestTopicIsDeletedBeforeCommit(t *testing.T) {
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 type Source interface {
 	// Attach is called before Open or Stored. route returns the topic that the transforms give a record, or "" if they drop it.
 	Attach(b *Barrier, route func(connect.Record) string, used TopicUsed)
-	// Observe reports what the transforms have made of a record: nil if they have dropped it.
+	// Observe reports what the transforms have made of a record: nil if they have dropped it. It omits the cleanup of an outbox.
 	Observe(r, out *connect.Record)
 	// Placed reports that a record for one topic will be written to another or the same, which has this ID. It may omit repetitions.
 	Placed(from, to string, id record.TopicID)

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -146,6 +147,15 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 // DroppedByName reports whether the last record that Apply has dropped was of a kind that Unwrap or EventRouter is set to drop, such as a
 // deletion. Otherwise a filter has dropped it.
 func (c *Chain) DroppedByName() bool { return c != nil && c.dropper != nil && c.dropper.dropsByName }
+
+// DroppedCleanup reports whether the last record that Apply has dropped, which is r, only removed rows of an outbox. Their events stay.
+func (c *Chain) DroppedCleanup(r *connect.Record) bool {
+	if c == nil || c.dropper == nil || !c.dropper.identity.makesEvents {
+		return false
+	}
+	envelope, _ := change.Of(r.Value)
+	return envelope.Op != change.OpUpdate
+}
 
 func (c *Chain) warn(warning string) {
 	c.mu.Lock()

@@ -175,7 +175,8 @@ func (w *identityWatch) end(entered, r *connect.Record) {
 	}
 }
 
-// leavesKey reports whether the key had the value of a field, and no longer has it, so that a tombstone would name its row by another text.
+// leavesKey reports whether the record's original key may have had the value of a field, and its present key does not, so that a
+// tombstone would name its row by another text.
 func leavesKey(name string, entered, r *connect.Record) bool {
 	was, now := idIn(entered.Value, name), idIn(r.Value, name)
 	switch {
