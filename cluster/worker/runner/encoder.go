@@ -124,7 +124,7 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 		case err != nil:
 			return e.deadLetterRead(ctx, in, &in.Position, recordError{stageTransform, err})
 		case !keep:
-			if e.batchSet.counts.filtered++; e.capture != nil && !e.Chain.DroppedCleanup(in) {
+			if e.batchSet.counts.filtered++; e.capture != nil && !e.Chain.DroppedCleanup() {
 				e.capture.Observe(in, nil)
 			}
 			return nil

@@ -32,9 +32,10 @@ const (
 // Chain is the ordered list of a connector's single message transforms (SMTs). It is used by one goroutine at a time. A nil Chain
 // is empty.
 type Chain struct {
-	links    []link
-	dropper  *link // of the last record that was dropped
-	identity identityWatch
+	links     []link
+	dropper   *link // of the last record that was dropped
+	isCleanup bool  // see DroppedCleanup
+	identity  identityWatch
 
 	mu       sync.Mutex
 	warnings map[string]bool // that TakeWarnings has not returned yet
@@ -48,12 +49,13 @@ type link struct {
 	warn   func(string)
 	role   maskRole
 
-	identity    identityRole
-	dropsByName bool      // see DroppedByName
-	mentions    []mention // of Expr
-	named       []namedField
-	wanted      []*wantedField
-	had         map[fieldInTopic][]string // the columns of the first captured row with that field
+	identity     identityRole
+	dropsByName  bool      // see DroppedByName
+	cleanedTopic string    // of the last delete event that EventRouter has dropped
+	mentions     []mention // of Expr
+	named        []namedField
+	wanted       []*wantedField
+	had          map[fieldInTopic][]string // the columns of the first captured row with that field
 
 	// What the step does to the fields of values.
 	moves          mover // nil unless it moves them
@@ -124,7 +126,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 			columns.warnOfMentions(was, l)
 		}
 		if !keep {
-			c.dropper = l
+			c.dropper, c.isCleanup = l, l.isCleanup(before.Topic, value)
 			return false, nil
 		}
 		missed = append(missed, l.missedColumns(value)...)
@@ -148,13 +150,23 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 // deletion. Otherwise a filter has dropped it.
 func (c *Chain) DroppedByName() bool { return c != nil && c.dropper != nil && c.dropper.dropsByName }
 
-// DroppedCleanup reports whether the last record that Apply has dropped, which is r, only removed rows of an outbox. Their events stay.
-func (c *Chain) DroppedCleanup(r *connect.Record) bool {
-	if c == nil || c.dropper == nil || !c.dropper.identity.makesEvents {
+// DroppedCleanup reports whether the last record that Apply has dropped only removed rows of an outbox, whose events stay.
+func (c *Chain) DroppedCleanup() bool { return c != nil && c.isCleanup }
+
+// isCleanup takes a record that a link has dropped. A tombstone counts only after a delete event: EventRouter also drops those of
+// unwrapped rows, which it passes on as they are.
+func (l *link) isCleanup(topic string, value data.Value) bool {
+	if !l.identity.makesEvents || l.identity.isSelective {
 		return false
 	}
-	envelope, _ := change.Of(r.Value)
-	return envelope.Op != change.OpUpdate
+	if value.Tree == nil {
+		return topic == l.cleanedTopic
+	}
+	envelope, _ := change.Of(value)
+	if envelope.Op == change.OpDelete {
+		l.cleanedTopic = topic
+	}
+	return envelope.Op == change.OpDelete || envelope.Op == change.OpTruncate
 }
 
 func (c *Chain) warn(warning string) {
