@@ -153,8 +153,8 @@ func (c *Chain) DroppedByName() bool { return c != nil && c.dropper != nil && c.
 // DroppedCleanup reports whether the last record that Apply has dropped only removed rows of an outbox, whose events stay.
 func (c *Chain) DroppedCleanup() bool { return c != nil && c.isCleanup }
 
-// isCleanup takes a record that a link has dropped. A tombstone counts only after a delete event: EventRouter also drops those of
-// unwrapped rows, which it passes on as they are.
+// isCleanup takes a record that a link has dropped. EventRouter passes unwrapped rows on, but drops their tombstones, so a tombstone counts
+// only in the topic of the last delete event. A selective predicate may give it the deletes of any table.
 func (l *link) isCleanup(topic string, value data.Value) bool {
 	if !l.identity.makesEvents || l.identity.isSelective {
 		return false
