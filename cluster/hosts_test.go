@@ -256,6 +256,13 @@ func TestNearReaders(t *testing.T) {
 		b := w.member(int(w.member(1).broker.Leader(own.Who, broker.TopicRef{Name: salesIn.Name}, 0).Member)%3 + 1).broker
 		answers, end := make(chan broker.FetchedPartition, 2), time.Now().Add(time.Minute)
 		part := broker.FetchPartition{Topic: salesIn.Name, From: salesKeys, MaxBytes: 1, Epoch: record.NoEpoch, LastEpoch: record.NoEpoch}
+		w.until("the follower's records", func() bool { // the other two replicas may have acknowledged them
+			last := part
+			last.From--
+			b.Fetch(broker.Fetch{Partitions: []broker.FetchPartition{last}, MaxBytes: 1, Deadline: end},
+				func(a broker.Fetched) { answers <- a.Partitions[0] })
+			return len((<-answers).Batches) > 0
+		})
 		for _, near := range []bool{false, true} {
 			b.Fetch(broker.Fetch{Partitions: []broker.FetchPartition{part}, MinBytes: 1, MaxBytes: 1, Deadline: end, Near: near},
 				func(a broker.Fetched) { answers <- a.Partitions[0] })
