@@ -109,16 +109,9 @@ func (e *Engine) checkColumn(ctx context.Context, m debezium.Missing) error {
 		return nil
 	}
 	tables, complete := e.ports.Captured(ctx, 0)
-	described := false
-	for _, t := range tables {
-		if t.Topic != c.topic || t.Err != nil || t.Stale || ctx.Err() != nil { // an old description may be older than the record
-			continue
-		}
-		if described = true; slices.ContainsFunc(t.Columns, func(has sql.Column) bool { return strings.EqualFold(has.Name, c.column) }) {
-			return nil
-		}
-	}
-	if described {
+	if has, isDescribed := describesColumn(ctx, tables, c); has {
+		return nil
+	} else if isDescribed {
 		return goneError{c, s}
 	}
 	if states := e.captureStates(ctx, c.topic); len(states) > 0 && len(states[c.topic]) == 0 {
@@ -152,6 +145,28 @@ func (e *Engine) checkColumn(ctx context.Context, m debezium.Missing) error {
 		return e.warnOfReturn(c)
 	}
 	return goneError{c, s}
+}
+
+// describesColumn reports whether a connector has just found a column in the table of a topic, and whether it has found that table.
+func describesColumn(ctx context.Context, tables []CapturedTable, c topicColumn) (has, isDescribed bool) {
+	for _, t := range tables {
+		if t.Topic != c.topic || t.Err != nil || t.Stale || ctx.Err() != nil { // an old description may be older than the record
+			continue
+		}
+		isDescribed = true
+		has = has || slices.ContainsFunc(t.Columns, func(column sql.Column) bool { return strings.EqualFold(column.Name, c.column) })
+	}
+	return has, isDescribed
+}
+
+// stopForColumn stops a query whose tasks have ended for a column, and reports whether it has. They may take so long to end that the column
+// is back, and the user has replaced the query, which leaves a running one as it is. Then it is tried again instead.
+func (e *Engine) stopForColumn(ctx context.Context, q *query, gone goneError) bool {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	tables, _ := e.ports.Captured(ctx, 0)
+	isBack, _ := describesColumn(ctx, tables, gone.topicColumn)
+	return !isBack && e.pauseQuery(q, stoppedPrefix+gone.Error()) == nil
 }
 
 // warnOfReturn is for a column that has gone and come back. Without a declaration that could keep the warning, it fails the SELECT.

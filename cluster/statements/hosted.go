@@ -64,7 +64,7 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 		}
 		if dataflow.IsFanOut(err) && e.pauseQuery(q, err.Error()) == nil { // retries would keep workers from other queries
 			e.ports.Logger.Warn("query paused: one change causes too many rows", "query", q.ID, "app", q.App, "err", err)
-		} else if gone, ok := errors.AsType[goneError](err); ok && e.pauseQuery(q, stoppedPrefix+gone.Error()) == nil {
+		} else if gone, ok := errors.AsType[goneError](err); ok && e.stopForColumn(ctx, q, gone) {
 			e.ports.Logger.Warn("query stopped: a column has gone", "query", q.ID, "app", q.App, "err", err)
 		} else {
 			why := fmt.Sprintf("%v; it is tried again", err)
