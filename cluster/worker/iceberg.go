@@ -42,6 +42,7 @@ func (w *Worker) servicesFor(s *setup) any {
 		Catalog:   func() (iceberg.Catalog, error) { return w.ports.Lake.Catalog(s.name, s.owner) },
 		Inputs:    func(tasks int) map[string]int { return w.tasksByTopic(s, tasks) },
 		Encrypted: w.ports.Lake.Encrypted(), LargeResponses: w.catalogTurns,
+		IsEvent: eventTest(s.config, func(name []byte) *defined { return w.catalog().byName[string(name)] }),
 		CapturedRow: func(ctx context.Context, topic string, after time.Time) (*data.Schema, error) {
 			return w.capturedRow(ctx, s, topic, after)
 		},

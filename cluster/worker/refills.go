@@ -37,7 +37,7 @@ func (w *Worker) refillOf(sink *defined, hasHistory bool) func(context.Context, 
 		}
 		refill.Events = slices.ContainsFunc(slices.Concat(tables, l.others[t.Name]), func(table capturestate.Table) bool {
 			d := w.catalog().byName[table.Connector]
-			return d != nil && d.hasTransform(routesOutbox) && !d.namesTopic(t.Name)
+			return d != nil && d.writesEvents(t.Name)
 		})
 		refill.Captured, refill.Polled, refill.KeepsRows = len(tables) > 0 || polled, polled, refill.KeepsRows || polled
 		refill.HasHistory = refill.HasHistory || polled && sink.Plugin == iceberg.SinkName // it appends such rows by default
@@ -79,10 +79,8 @@ func (d *defined) mayShareTables() bool {
 // passingTransform matches the types of transforms that are known to pass a truncation on.
 var passingTransform = regexp.MustCompile(`(RegexRouter|TimestampRouter|InsertHeader|DropHeaders)$`)
 
-func routesOutbox(kind string) bool { return strings.HasSuffix(kind, "EventRouter") }
+func (d *defined) hasTransform(test func(kind string) bool) bool { return hasTransform(d.Config, test) }
 
-func (d *defined) hasTransform(test func(kind string) bool) bool {
-	return slices.ContainsFunc(connect.Config(d.Config).List("transforms"), func(alias string) bool {
-		return test(d.Config["transforms."+alias+".type"])
-	})
+func hasTransform(c connect.Config, test func(kind string) bool) bool {
+	return slices.ContainsFunc(c.List("transforms"), func(alias string) bool { return test(c["transforms."+alias+".type"]) })
 }

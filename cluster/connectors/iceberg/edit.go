@@ -79,11 +79,6 @@ func (e *edit) replacesRows() bool {
 	return e.Op != "" || !e.topic.Stream && (e.topic.Compacted || e.captured && hasKeyFields)
 }
 
-// isOutboxEvent recognizes the header with which EventRouter identifies an event among those of its key.
-func (e *edit) isOutboxEvent() bool {
-	return slices.ContainsFunc(e.Headers, func(h record.Header) bool { return h.Key == "id" })
-}
-
 // decide sets the mode and the shape of a table by its first records.
 func (t *target) decide(e *edit, records []connect.Record) {
 	mode := t.sink.task.Config[keyMode]
@@ -160,7 +155,7 @@ func (t *target) append(ctx context.Context, e *edit) (applied bool, err error) 
 	}
 	switch {
 	case e.topic.Stream || t.sink.task.Config[keyMode] != modeAuto:
-	case e.captured && e.StoredKey != nil && !e.isOutboxEvent():
+	case e.captured && e.StoredKey != nil && !t.sink.services.IsEvent(e.sequence.Source, e.Record):
 		t.Ledger.Warn("versions", "is appended to, because the keys of its captured rows have no fields, as after ExtractField$Key. So an "+
 			"update adds a row, and a delete removes none. Unless they are events, as of an outbox, build it again with mode=upsert")
 	case e.Value.Tree == nil && row.Key != nil:

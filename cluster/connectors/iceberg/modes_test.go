@@ -91,26 +91,25 @@ func TestIDColumnsArePartOfKey(t *testing.T) {
 // Goal: unwrapped rows whose key has lost its fields are not appended in silence, unlike an outbox's events. The remedy upserts them.
 func TestCapturedRowsWithSimpleKeys(t *testing.T) {
 	for _, c := range []struct {
-		mode, eventID, warning string
-		rows                   []string
-		isReadAsNull           bool
+		mode, source, warning string
+		rows                  []string
+		isReadAsNull          bool
 	}{
-		{modeAuto, "", "an update adds a row", []string{"1", "2"}, false},
-		{modeAuto, "7", "", []string{"1", "2"}, false},
-		{modeAppend, "", "", []string{"1", "2"}, false},
-		{modeUpsert, "", "", []string{"2"}, false},
-		{modeUpsert, "", "", []string{"2"}, true},
+		{modeAuto, "shop", "an update adds a row", []string{"1", "2"}, false},
+		{modeAuto, "outbox", "", []string{"1", "2"}, false},
+		{modeAppend, "shop", "", []string{"1", "2"}, false},
+		{modeUpsert, "shop", "", []string{"2"}, false},
+		{modeUpsert, "shop", "", []string{"2"}, true},
 	} {
 		w := newWorld(t)
 		a := w.start(keyMode, c.mode)
 		for n := 1; n <= 2; n++ {
 			r := w.record(0, "7", fmt.Sprintf(`{"id":7,"n":%d}`, n))
-			r.Headers = []record.Header{{Key: origin.Header, Value: fmt.Appendf(nil, "shop:%s@%d.1.1", origin.WhereLog, n)}}
+			r.Headers = []record.Header{
+				{Key: origin.Header, Value: fmt.Appendf(nil, "%s:%s@%d.1.1", c.source, origin.WhereLog, n)}, {Key: "id", Value: []byte("7")},
+			}
 			if c.isReadAsNull {
 				r.Key.Tree = nil
-			}
-			if c.eventID != "" {
-				r.Headers = append(r.Headers, record.Header{Key: "id", Value: []byte(c.eventID)})
 			}
 			a.deliver(r)
 		}

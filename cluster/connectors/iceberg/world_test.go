@@ -195,6 +195,7 @@ func (w *world) open(node string, settings ...string) (*attempt, error) {
 		Catalog:     func() (iceberg.Catalog, error) { return w, nil },
 		Inputs:      w.present,
 		CapturedRow: func(context.Context, string, time.Time) (*data.Schema, error) { return w.captured, nil },
+		IsEvent:     func(source []byte, _ *connect.Record) bool { return string(source) == "outbox" },
 		OpenIndex: func(wipe bool) (state.StateDB, error) {
 			if wipe {
 				must(w.t, w.states.Wipe(node))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/objectstore"
+	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -88,6 +89,8 @@ type Services struct {
 	// LeavesOut reports whether stored bytes have fields or decimal places that their record lacks, because it was read as a row of a
 	// table or a stream of SQL. Only Write may call it. It may be nil.
 	LeavesOut func(topic string, key, value []byte) bool
+	// IsEvent reports whether a record that a source has captured is known to be an outbox's event, and no row. Only Write may call it.
+	IsEvent func(source []byte, r *connect.Record) bool
 	// CapturedRow returns the schema of the rows that a connector of this cluster captures into a topic, as its database has them
 	// later than a time of the node's clock, and after that connector's transforms. It returns nil if no connector describes the topic,
 	// and an error if one that may write the topic cannot reach its database. It blocks.
