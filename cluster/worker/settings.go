@@ -202,9 +202,6 @@ func (w *Worker) buildChain(s *setup) {
 			problems[i].Message = fmt.Sprintf("%s is not linked into this program: %s has it", kind, program)
 		}
 	}
-	if chain != nil {
-		chain.IdentifyBy(s.idFields())
-	}
 	s.chain, s.problems = chain, append(s.problems, problems...)
 }
 
@@ -323,6 +320,7 @@ func (s *setup) attempt(port runner.Port, t connect.Task) runner.Attempt {
 	return runner.Attempt{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
 		Chain: s.chain, WarnsOfFiltered: s.warnsUnless(runner.FilteredKey), WarnsOfRekeyed: s.warnsUnless(transform.RekeyedKey),
+		IDFields: s.idFields(),
 		Upserts:  s.upserts,
 		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},
 		Creation: s.creation, Scrub: s.scrub.text,

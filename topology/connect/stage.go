@@ -13,7 +13,7 @@ type Transform struct {
 }
 
 // Step is a configured SMT. It changes a record and reports whether to keep it. It must replace, not modify, the trees and
-// headers that it changes. An error applies to that record only.
+// headers that it changes. An error applies to that record only. It may get a record more than once.
 type Step func(r *Record) (keep bool, err error)
 
 // Format is a type of converter, selected by the settings key.converter and value.converter.

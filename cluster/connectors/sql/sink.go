@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
 
@@ -99,6 +98,7 @@ type sink struct {
 	superseded  map[connect.Place]bool // changes that are left out if the database rejects them
 	waiting     map[connect.Place]waiting
 	differences map[string]difference   // by id
+	foundKeys   map[string][]string     // by topic; see noteTableKey
 	copies      map[string]*copiedTopic // by name
 	recreated   map[string]bool         // by topic; see findRecreated
 }
@@ -112,7 +112,14 @@ func (s *sink) warn(subject, format string, args ...any) {
 
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string {
-	return slices.Sorted(slices.Values(slices.AppendSeq(s.differenceWarnings(), maps.Values(s.warnings))))
+	all := s.differenceWarnings()
+	for subject, text := range s.warnings {
+		if _, isStored := s.differences[subject]; !isStored {
+			all = append(all, text)
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 func (s *sink) Readings(names map[connect.Partition]string) { s.offsetStore.readings = names }
@@ -120,6 +127,7 @@ func (s *sink) Readings(names map[connect.Partition]string) { s.offsetStore.read
 func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	s.tables, s.only, s.keyFields = map[tableName]*table{}, map[string]bool{}, s.task.Config.List("pk.fields")
 	s.superseded, s.waiting, s.differences = map[connect.Place]bool{}, map[connect.Place]waiting{}, map[string]difference{}
+	s.foundKeys = map[string][]string{}
 	if err := s.db.open(ctx, s.dialects, s.task, true); err != nil {
 		return err
 	}

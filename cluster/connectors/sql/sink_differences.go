@@ -52,6 +52,18 @@ func (e *edit) differs(subject, format string, args ...any) {
 	e.differences[subject] = fmt.Sprintf(format, args...)
 }
 
+// takesWarning is for a cause that all edits of a table may have. One edit of a batch is enough to store it, unless that is written
+// already, or is a deletion, which may be left out.
+func (s *sink) takesWarning(e *edit, subject string) bool {
+	if slices.Contains(e.target.warned, subject) || s.offsetStore.has(e.record.Place) {
+		return false
+	}
+	if !e.deleted {
+		e.target.warned = append(e.target.warned, subject)
+	}
+	return true
+}
+
 func (s *sink) loadDifferences() error {
 	st := s.db.statement("SELECT id, reading, topic, life FROM ", s.db.table(s.offsetStore.name),
 		" WHERE topic_partition = -1 AND next_offset = 1 AND connector = ").arg(s.task.Connector)

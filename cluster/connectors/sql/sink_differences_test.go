@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/internal/history"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -41,6 +42,11 @@ func TestSinkKeepsDifferences(t *testing.T) {
 		step("t", `{"id":3} {"id":3}`, "")
 		step("t", `{"id":3} {"id":103}`, "differs between the key and the value")
 		step("t", `null {"op":"t","source":{},"before":null,"after":null}`, "")
+		d.query("CREATE TABLE log (id int, n int); CREATE TABLE backward (id int, n int, PRIMARY KEY (n, id))")
+		for table, warning := range map[string]string{"log": "a new row for each change", "backward": "keeps a record's old row"} {
+			step(table, `{"id":1} {"id":1,"n":1}`, warning)
+			step(table, `null {"op":"t","source":{},"before":null,"after":null}`, "")
+		}
 		step("wide", `{"id":1} {"id":1,"n":1}`, "")
 		step("wide", `{"id":1} {"id":1,"n":1}`, "")
 		said := step("wide", `{"id":1} {"id":1,"n":2}`, "pk.fields=id ")
@@ -89,6 +95,24 @@ func TestStoredDifferences(t *testing.T) {
 			err := w.try(w.parse("t", line)[0])
 			if got := w.Sink.(connect.Warner).Warnings(); err != nil || len(got) != 2-i {
 				t.Errorf("after %s: %q, %v", line, got, err)
+			}
+		}
+	})
+}
+
+// Goal: the sink names the columns of a table's key that no setting names, unless it compares them with the key of a change.
+func TestSinkFindsKeys(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		for table, c := range map[string]struct{ fields, line, want string }{
+			"plain":   {"", `null {"id":1}`, "id"},
+			"named":   {"id", `null {"id":1}`, ""},
+			"changes": {"", `{"id":1} {"op":"c","after":{"id":1}}`, ""},
+		} {
+			d.query("CREATE TABLE " + table + " (id int PRIMARY KEY)")
+			w := d.writer("", connect.Config{"transforms": "t", "pk.fields": c.fields, "offsets.table": "offsets_" + table})
+			err := w.try(w.parse(table, c.line)[0])
+			if got := strings.Join(w.Sink.(history.KeyFinder).FoundKeys(partition.Topic), ","); err != nil || got != c.want {
+				t.Errorf("%s: %q, %v", table, got, err)
 			}
 		}
 	})

@@ -74,7 +74,8 @@ type target struct {
 	edits []edit
 	table *table // nil if the table does not exist and there is nothing to write
 
-	mixedKeys bool // its edits find their rows by different columns
+	mixedKeys bool     // its edits find their rows by different columns
+	warned    []string // see takesWarning
 }
 
 // sourceField stands in table.name.format for a field of an envelope's source.
@@ -215,6 +216,7 @@ func (s *sink) decide(e *edit, t *table) error {
 	if err != nil {
 		return err
 	}
+	s.noteTableKey(e, key)
 	key = s.guardKey(e, t, key)
 	e.fields, e.keys = append(make([]field, 0, len(key)+len(e.row)), key...), len(key)
 	if e.verb, err = s.verbOf(e, t); err != nil || e.deleted && e.verb != removeOne {
@@ -248,7 +250,7 @@ func (s *sink) decideTruncation(e *edit, t *table) error {
 	case s.task.Count > 1:
 		e.differs("order", unordered+"set tasks.max=1, and read it again with %s --truncate", e.target.name, e.snapshotCommand())
 	}
-	e.verb = truncate
+	e.verb, e.target.warned = truncate, nil
 	return nil
 }
 
@@ -312,7 +314,13 @@ func (s *sink) checkAppending(e *edit) error {
 	case s.topic(e).Compacted && !s.task.Legacy:
 		return fmt.Errorf("topic %s is compacted, so a record replaces the row of its key, and no column is known for that: %s", topic, remedy)
 	case s.topic(e).Compacted, e.captured && e.record.Key.Tree != nil && !s.topic(e).Stream:
-		s.warn(table.String(), "table %q gets a new row for each change of a key in topic %s: %s", table, topic, remedy)
+		const subject, appended = "appended", "table %q gets a new row for each change of a key in topic %s. To append, set " +
+			"insert.mode=insert. Otherwise remove its outdated rows, and give it a primary key, or set pk.mode=record_key and pk.fields"
+		if e.deleted { // it writes nothing, so it has no transaction to store a warning in
+			s.warn(s.differenceID(e, subject), appended, table, topic)
+		} else if s.takesWarning(e, subject) {
+			e.differs(subject, appended, table, topic)
+		}
 	}
 	return nil
 }

@@ -39,8 +39,7 @@ func (s *sink) guardKey(e *edit, t *table, key []field) []field {
 	}
 	if written := !slices.ContainsFunc(own, func(f field) bool { return !s.isWritten(e, t, f) }); s.keyFields != nil || !written {
 		if s.hasAll(own, key) || t.recordKey != nil && !s.hasAll(t.recordKey, own) && !s.hasAll(key, own) {
-			s.warn(e.target.name.String(), "table %q is written by %s, and its records have the key %s, so different rows may replace each "+
-				"other: give it that key, and check pk.fields", e.target.name, keyText(namesOf(key)), keyText(namesOf(own)))
+			s.warnOfNarrowKey(e, key, own)
 		} else if written && (e.op == "" || e.op == change.OpUpdate && !s.hasAll(s.bothKeys(e, key, own), key)) {
 			return s.watchOldRows(e, t, key, own)
 		}
@@ -51,6 +50,35 @@ func (s *sink) guardKey(e *edit, t *table, key []field) []field {
 	}
 	return s.bothKeys(e, key, own)
 }
+
+func (s *sink) warnOfNarrowKey(e *edit, key, own []field) {
+	if subject := "narrow key"; s.takesWarning(e, subject) {
+		e.differs(subject, "table %q is written by %s, and its records have the key %s, so different rows may replace each other: give it "+
+			"that key, check pk.fields, and read it again with %s --truncate", e.target.name, keyText(namesOf(key)), keyText(namesOf(own)),
+			e.snapshotCommand())
+	}
+}
+
+// noteTableKey keeps the columns of a key that a transform could change unnoticed: no setting names them, and checkKeyValues cannot compare
+// them with the key of a change.
+func (s *sink) noteTableKey(e *edit, key []field) {
+	if c := s.task.Config; c["transforms"] == "" || s.keyFields != nil || c["pk.mode"] == "record_key" || c["pk.mode"] == "kafka" {
+		return
+	}
+	var compared []field
+	if e.isChange {
+		compared = s.recordKey(e)
+	}
+	topic := e.record.Place.Topic
+	for _, f := range key {
+		if _, isCompared := s.find(compared, f.name); !isCompared && !slices.Contains(s.foundKeys[topic], f.name) {
+			s.foundKeys[topic] = append(s.foundKeys[topic], f.name)
+		}
+	}
+}
+
+// FoundKeys implements history.KeyFinder.
+func (s *sink) FoundKeys(topic string) []string { return s.foundKeys[topic] }
 
 // checkKeyValues finds a column of the key that a transform has changed in only the value or the key. Rows are written by the first, and
 // deleted by the second.
@@ -77,8 +105,8 @@ func (s *sink) watchOldRows(e *edit, t *table, key, own []field) []field {
 	}
 	first, _ := s.gather(namesOf(own), [][]field{key})
 	if first == nil || len(t.key) == 0 || !s.hasAll(own, []field{{name: t.key[0]}}) {
-		if subject := "old rows " + e.target.name.String(); s.warnings[subject] == "" {
-			s.warn(subject, "table %q is written by %s, and keeps a record's old row if one of these columns changes: "+oldRowsRemedy,
+		if subject := "wide key"; s.takesWarning(e, subject) {
+			e.differs(subject, "table %q is written by %s, and keeps a record's old row if one of these columns changes: "+oldRowsRemedy,
 				e.target.name, keyText(namesOf(key)), strings.Join(namesOf(own), ","))
 		}
 		return key

@@ -168,8 +168,10 @@ func (s *sink) missing(to *target, t *table) (columns []Column, err error) {
 	at := map[string]int{}
 	var plans []*plan
 	tries := 0
+	to.warned = nil
 	for i := range to.edits {
 		e := &to.edits[i]
+		e.differences = nil // of a decision for an earlier state of the table
 		if s.decideByPlan(e, plans) {
 			continue
 		}

@@ -27,7 +27,11 @@ type writer struct {
 
 func (d *database) writer(reading string, c connect.Config) *writer {
 	d.t.Helper()
-	w := &writer{Sink: sink.Sink(d.task(sink, c)), t: d.t}
+	own := c.Below("")
+	delete(own, "transforms") // a setting of the worker
+	task := d.task(sink, own)
+	task.Config["transforms"] = c["transforms"]
+	w := &writer{Sink: sink.Sink(task), t: d.t}
 	d.t.Cleanup(func() { _ = w.Close() })
 	w.Sink.(connect.Bookkeeper).Readings(map[connect.Partition]string{partition: reading})
 	if err := w.Open(d.t.Context(), []connect.Partition{partition, {Topic: "t", Number: 1}}); err != nil {

@@ -37,6 +37,12 @@ type RowKeeper interface {
 	Upserts(topic string) bool
 }
 
+// KeyFinder is a connect.Sink whose target may name the fields that identify its rows.
+type KeyFinder interface {
+	// FoundKeys returns those that Write has found for the records of a topic. The list only grows. It does no I/O.
+	FoundKeys(topic string) []string
+}
+
 // LateStarter is a connect.Bookkeeper that warns if it begins a target after the sink has passed records.
 type LateStarter interface {
 	// Starts is called before Open, after Receipts.

@@ -56,6 +56,7 @@ type part struct {
 
 	transformed record.Offset // noteFiltered has seen the earlier records
 	deletion    deletion
+	identity    rowIdentity
 
 	copyState copyState
 	ancestry  ancestry // known only if the sink had no lineage
@@ -125,6 +126,7 @@ type fetched struct {
 	part     *part
 	epoch    record.Epoch // of its batch
 	envelope bool         // its decoded value is a change event envelope
+	idFields int          // how many of rowIdentity.fields were known when it was transformed
 }
 
 // isChange reports whether a copy would differ from its source without the record.

@@ -67,6 +67,8 @@ type Attempt struct {
 	WarnsOfFiltered func(topic string) bool
 	// WarnsOfRekeyed is the same for transform.RekeyedKey.
 	WarnsOfRekeyed func(topic string) bool
+	// IDFields are the fields of values by which the settings identify a sink's rows.
+	IDFields []string
 	// Upserts reports whether such a sink may replace a row with a plain record of a topic that is not compacted. It may be nil.
 	Upserts func(hasKey bool) bool
 	// Reading is like Copied for all topics that a sink opens.

@@ -142,17 +142,22 @@ func (m *merger) decodeAhead(ctx context.Context, f *fetched, limit int64) error
 	case q.hasDecoded(f.Offset) || f.part.rows != nil || m.isSkipped(f):
 		return nil
 	}
-	if c, ok := m.Task.Cluster.(*cluster); ok { // Emit uses the converters too
-		c.mu.Lock()
-		defer c.mu.Unlock()
-	}
 	var r connect.Record
-	if bad := m.decode(f, &r); bad.err != nil {
+	if bad := m.decodeShared(f, &r); bad.err != nil {
 		return bad.err
 	}
 	footprint += treeFootprint(r.Key.Tree) + treeFootprint(r.Value.Tree)
 	q.decoded, m.decodedFootprint = append(q.decoded, decoded{f.Offset, f.epoch, footprint, r.Key, r.Value}), m.decodedFootprint+footprint
 	return nil
+}
+
+// decodeShared is decode for the time of a write, when reading ahead, Emit and checkFoundKeys may all use the converters.
+func (s *taskEnv) decodeShared(f *fetched, r *connect.Record) recordError {
+	if c, ok := s.Task.Cluster.(*cluster); ok {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+	}
+	return s.decode(f, r)
 }
 
 // treeFootprint estimates the bytes of a tree. The size of its record says little: nulls and defaults take next to none in Avro and

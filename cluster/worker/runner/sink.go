@@ -127,6 +127,7 @@ func (k *sink) run() error {
 	names := make([]connect.Partition, len(k.parts))
 	for i, p := range k.parts {
 		names[i] = p.name()
+		p.identity = rowIdentity{isWatched: k.warnsOfRekeyed(p), fields: k.IDFields}
 	}
 	k.plugin = k.Plugin.Sink(k.Task)
 	if plugin, ok := k.plugin.(history.Reporter); ok {
@@ -367,10 +368,8 @@ func (k *sink) prepare(f *fetched, r *connect.Record) (bad recordError, keep boo
 		return bad, true
 	}
 	bad.stage = stageTransform
-	if keep, bad.err = k.Transform(r); bad.err == nil {
-		if k.noteFiltered(f, c.Op, keep); keep {
-			k.noteRekeyed(f)
-		}
+	if keep, bad.err = k.transform(f, r); bad.err == nil {
+		k.noteFiltered(f, c.Op, keep)
 	}
 	return bad, keep
 }
@@ -419,6 +418,7 @@ func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fet
 	k.noteReordered(raw)
 	err := k.send(slices.Clip(records), raw)
 	k.dropEmitted(&raw[len(raw)-1])
+	k.checkFoundKeys(raw)
 	rejected, isRefused := errors.AsType[connect.Refused](err)
 	early, _ := errors.AsType[connect.Early](err)
 	for _, r := range slices.Concat(rejected, []connect.Refusal(early)) {

@@ -55,7 +55,7 @@ type lineage struct {
 	overtaken  bool          // that happened after it had begun, and its target must have every record; see overtake
 	drops      task.Drops    // before the offset, without a cause; see keepDrops
 	filtered   bool          // a transform has dropped an update or a deletion; see noteFiltered
-	rekeyed    bool          // a transform has changed what identifies a row; see noteRekeyed
+	rekeyed    bool          // a transform has changed what identifies a row; see sink.transform
 }
 
 // lastNote returns the note of p.stored, with the copy of the lineage if it has none. ours is as in noteOf.

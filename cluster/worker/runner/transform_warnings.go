@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/internal/history"
+	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/transform"
 )
@@ -85,10 +86,42 @@ func (k *sink) mayUpsert(p *part) bool {
 	return !knows || keeper.Upserts(p.topic.Name)
 }
 
-// noteRekeyed takes each record that has just passed the transforms.
-func (k *sink) noteRekeyed(f *fetched) {
+// rowIdentity is how the target identifies the rows of a partition.
+type rowIdentity struct {
+	isWatched bool
+	fields    []string // Attempt.IDFields, and then those of a history.KeyFinder
+}
+
+// transform runs the transforms on a decoded record, and notes if they rekey it.
+func (k *sink) transform(f *fetched, r *connect.Record) (keep bool, err error) {
 	p := f.part
-	p.rekeyed = p.rekeyed || k.Chain.Rekeyed() && k.warnsOfRekeyed(p) && (f.isChange() || k.mayReplaceRow(f))
+	k.Chain.IdentifyBy(p.identity.isWatched && !p.rekeyed, p.identity.fields)
+	f.idFields = len(p.identity.fields)
+	keep, err = k.Transform(r)
+	p.rekeyed = p.rekeyed || keep && err == nil && k.Chain.Rekeyed() && (f.isChange() || k.mayReplaceRow(f))
+	return keep, err
+}
+
+// checkFoundKeys follows a Write. It transforms again those of its records that were prepared before the plugin had found their key.
+func (k *sink) checkFoundKeys(raw []fetched) {
+	finder, finds := k.plugin.(history.KeyFinder)
+	if !finds || k.Transform == nil {
+		return
+	}
+	for i := range raw {
+		f, p := &raw[i], raw[i].part
+		if !p.identity.isWatched || p.rekeyed {
+			continue
+		}
+		if found := finder.FoundKeys(p.topic.Name); len(k.IDFields)+len(found) > len(p.identity.fields) {
+			p.identity.fields = slices.Concat(k.IDFields, found)
+		}
+		if f.idFields < len(p.identity.fields) {
+			if r := new(connect.Record); k.decodeShared(f, r).err == nil {
+				_, _ = k.transform(f, r) // only the verdict counts
+			}
+		}
+	}
 }
 
 // noteFiltered takes each record that has passed the transforms or was dropped by them. op is that of its envelope, or "".

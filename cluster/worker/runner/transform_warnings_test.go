@@ -249,3 +249,47 @@ func TestSinkWarnsOfFilteredPlainRecords(t *testing.T) {
 		})
 	}
 }
+
+// keyFinder finds a key in its first Write.
+type keyFinder struct {
+	discarder
+	key   string
+	found []string
+}
+
+func (f *keyFinder) Write(context.Context, []connect.Record) error {
+	f.found = []string{f.key}
+	return nil
+}
+
+func (f *keyFinder) FoundKeys(string) []string { return f.found }
+
+var blankPhoto = connect.Transform{Name: "BlankPhoto", New: func(connect.Config) (connect.Step, []connect.Problem) {
+	return func(r *connect.Record) (bool, error) {
+		r.Value = data.Value{Tree: data.Object{{Name: "photo", Value: "none"}}}
+		return true, nil
+	}, nil
+}}
+
+// Goal: a sink warns of a changed field that only its target names as the key, even if it has a single record. Another key is the control.
+func TestSinkWarnsOfKeysThatItFinds(t *testing.T) {
+	for key, want := range map[string]bool{"photo": true, "id": false} {
+		t.Run(key, func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.writeOperations("c")
+			l := w.attempt(connect.Plugin{Name: "target", Sink: func(connect.Task) connect.Sink {
+				return &keyFinder{discarder: discarder{taker{&target{}}}, key: key}
+			}})
+			l.Key, l.Value, l.WarnsOfRekeyed = text{}, envelopes{}, func(string) bool { return true }
+			settings := connect.Config{"transforms": "t", "transforms.t.type": blankPhoto.Name}
+			l.Chain, _ = transform.NewChain(settings, []connect.Transform{blankPhoto})
+			l.Transform = l.Chain.Apply
+			attempt := w.start(l)
+			w.until("it has committed all", func() bool { return w.committed(l) == 1 })
+			w.must(attempt.stop())
+			if warns(l, "the identifying fields") != want {
+				t.Error(l.Progress.Status().Warnings)
+			}
+		})
+	}
+}

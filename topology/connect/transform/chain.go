@@ -71,7 +71,7 @@ func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Pr
 	names, more := aliases(c, "transforms")
 	problems = append(problems, more...)
 	chain, optional := &Chain{warnings: map[string]bool{}}, c.List(OptionalKey)
-	chain.identity.isAccepted = c[RekeyedKey] == "accept"
+	chain.identity.isOff = c[RekeyedKey] == "accept"
 	for _, alias := range names {
 		prefix := "transforms." + alias + "."
 		own := c.Below(prefix)
@@ -135,7 +135,7 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 		}
 		columns.follow(was, r.Value, l)
 		keys.follow(l, &before, key, value, r)
-		c.identity.follow(l, &before, topic, key, r)
+		c.identity.follow(l, &before, topic, key, value, r)
 	}
 	keys.end(r)
 	c.identity.end(&before, r)

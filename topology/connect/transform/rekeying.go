@@ -62,19 +62,22 @@ func identityRoleOf(kind string, c connect.Config) identityRole {
 
 // identityWatch follows one record at a time through a chain.
 type identityWatch struct {
-	idFields   []string
-	isAccepted bool // by RekeyedKey
+	idFields []string
+	isOff    bool
 
 	by                   *link // the first that has rekeyed the record
 	hasher               *link
 	hasMask              bool     // a link may have masked the value without a hash
-	ids                  []string // the last text that each of idFields has had
-	oldValues, newValues []byte   // of the last key that a link has changed
+	ids                  [][]byte // the last text that each of idFields has had
+	oldValues, newValues []byte   // scratch space
 }
 
-// IdentifyBy names the fields of values by which a sink may identify its rows; they may be paths. Call it before Apply.
-func (c *Chain) IdentifyBy(fields []string) {
-	c.identity.idFields, c.identity.ids = fields, make([]string, len(fields))
+// IdentifyBy says whether a sink keeps the rows of the next records by key, and by which fields of their values; those may be paths.
+// Without a key Rekeyed is false, and costs nothing. It overrides RekeyedKey.
+func (c *Chain) IdentifyBy(isKeyed bool, fields []string) {
+	if c != nil {
+		c.identity.isOff, c.identity.idFields = !isKeyed, fields
+	}
 }
 
 // Rekeyed reports whether the last record that Apply has kept may now be taken for another row, or for a row other than that of its
@@ -83,18 +86,25 @@ func (c *Chain) Rekeyed() bool { return c != nil && c.identity.by != nil }
 
 func (w *identityWatch) begin(r *connect.Record) {
 	w.by, w.hasher, w.hasMask = nil, nil, false
+	if w.isOff || len(w.idFields) == 0 {
+		return
+	}
+	for len(w.ids) < len(w.idFields) {
+		w.ids = append(w.ids, nil)
+	}
+	row := rowOf(r.Value)
 	for i, name := range w.idFields {
-		w.ids[i] = idIn(r.Value, name)
+		w.ids[i] = appendID(w.ids[i][:0], row, name)
 	}
 }
 
-// follow takes the record as it entered the chain, its topic and key before a link, and the link's result.
-func (w *identityWatch) follow(l *link, entered *connect.Record, topic string, key data.Value, r *connect.Record) {
-	if w.by != nil {
+// follow takes the record as it entered the chain, its topic, key and value before a link, and the link's result.
+func (w *identityWatch) follow(l *link, entered *connect.Record, topic string, key, value data.Value, r *connect.Record) {
+	if w.isOff || w.by != nil {
 		return
 	}
 	isMoved := r.Topic != topic && isOfSink(entered) && (l.identity.isSelective || !l.identity.readsOnlyTopic)
-	if isMoved || w.changesKey(l.identity, entered, key, r.Key) || w.changesID(l, entered, r.Value) {
+	if isMoved || w.changesKey(l.identity, entered, key, r.Key) || w.changesID(l, entered, value, r.Value) {
 		w.by = l
 	}
 }
@@ -121,41 +131,49 @@ func isOtherInTombstone(key data.Value) bool {
 	return err != nil || !reflect.DeepEqual(key.Tree, other.Tree)
 }
 
-func (w *identityWatch) changesID(l *link, entered *connect.Record, value data.Value) bool {
+func (w *identityWatch) changesID(l *link, entered *connect.Record, before, value data.Value) bool {
 	if l.identity.hashes {
 		w.hasher = l
 	}
 	w.hasMask = w.hasMask || l.role == masksValue && !l.identity.hashes
+	_, isParsed := value.Tree.(data.Object)
+	if len(w.idFields) == 0 || !isParsed && reflect.DeepEqual(before.Tree, value.Tree) { // the same text need not be parsed again
+		return false
+	}
+	row := rowOf(value)
 	for i, name := range w.idFields {
-		was, now := w.ids[i], idIn(value, name)
-		if now == "" || now == was {
+		if w.newValues = appendID(w.newValues[:0], row, name); len(w.newValues) == 0 || bytes.Equal(w.newValues, w.ids[i]) {
 			continue
 		}
-		w.ids[i] = now
-		isHashed := l.identity.hashes && !l.identity.isSelective
+		isNew, isHashed := len(w.ids[i]) == 0, l.identity.hashes && !l.identity.isSelective
 		// A new field may be a masked one under another name.
-		mayBeMasked := was == "" && w.hasMask && !hasValues(entered.Value, now)
-		if was != "" && !isHashed || mayBeMasked {
+		mayBeMasked := isNew && w.hasMask && !hasValues(entered.Value, w.newValues)
+		if !isNew && !isHashed || mayBeMasked {
 			return true
 		}
+		w.ids[i], w.newValues = w.newValues, w.ids[i]
 	}
 	return false
 }
 
-// idIn returns the values of a field of a row, or "". It reads names as loosely as any sink does: in any case, and as paths.
-func idIn(value data.Value, name string) string {
-	row, _ := change.Row(data.Value{Tree: fieldsOfKey(value)})
+// rowOf returns the fields of a value or of its envelope's row, also from JSON that a converter has left as text.
+func rowOf(value data.Value) data.Object {
+	if _, isParsed := value.Tree.(data.Object); !isParsed {
+		value = data.Value{Tree: fieldsOfKey(value)}
+	}
+	row, _ := change.Row(value)
 	fields, _ := row.Tree.(data.Object)
-	return string(appendNamed(nil, fields, name))
+	return fields
 }
 
-func appendNamed(dst []byte, fields data.Object, path string) []byte {
+// appendID appends the values of a field. Unlike Field.Get it takes all that any sink could mean by a name: in any case, and as a path.
+func appendID(dst []byte, fields data.Object, path string) []byte {
 	first, rest, isPath := strings.Cut(path, ".")
 	for _, f := range fields {
 		if inner, isObject := f.Value.(data.Object); strings.EqualFold(f.Name, path) {
 			dst = appendValues(dst, f.Value)
 		} else if isPath && isObject && f.Name == first {
-			dst = appendNamed(dst, inner, rest)
+			dst = appendID(dst, inner, rest)
 		}
 	}
 	return dst
@@ -166,7 +184,7 @@ func (w *identityWatch) end(entered, r *connect.Record) {
 	if w.by == nil && w.hasher != nil && slices.ContainsFunc(w.idFields, func(name string) bool { return leavesKey(name, entered, r) }) {
 		w.by = w.hasher
 	}
-	if w.by == nil || isOfSink(entered) || w.isAccepted || !isCapturedChange(entered) {
+	if w.by == nil || isOfSink(entered) || !isCapturedChange(entered) {
 		return
 	}
 	if hasOwnWarning := w.by.role == mergesKeys; !hasOwnWarning && !w.by.identity.makesEvents {
@@ -178,19 +196,19 @@ func (w *identityWatch) end(entered, r *connect.Record) {
 // leavesKey reports whether the record's original key may have had the value of a field, and its present key does not, so that a
 // tombstone would name its row by another text.
 func leavesKey(name string, entered, r *connect.Record) bool {
-	was, now := idIn(entered.Value, name), idIn(r.Value, name)
+	was, now := appendID(nil, rowOf(entered.Value), name), appendID(nil, rowOf(r.Value), name)
 	switch {
-	case now == "" || r.Key.Tree == nil || hasValues(r.Key, now):
+	case now == nil || r.Key.Tree == nil || hasValues(r.Key, now):
 		return false
-	case was == "": // it had another name, so its former value is known only if that is unchanged
+	case was == nil: // it had another name, so its former value is known only if that is unchanged
 		return !hasValues(entered.Value, now) || hasValues(entered.Key, now)
 	}
 	return hasValues(entered.Key, was)
 }
 
 // hasValues reports whether a key or a value has some texts of appendValues.
-func hasValues(v data.Value, texts string) bool {
-	return bytes.Contains(appendValues([]byte{0}, fieldsOfKey(v)), []byte("\x00"+texts))
+func hasValues(v data.Value, texts []byte) bool {
+	return bytes.Contains(appendValues([]byte{0}, fieldsOfKey(v)), append([]byte{0}, texts...))
 }
 
 // appendValues appends the texts of a key's fields that are not null, without their names and nesting.

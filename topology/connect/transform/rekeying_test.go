@@ -123,13 +123,13 @@ func TestIdentifyingFieldsOfValue(t *testing.T) {
 			r.Key = data.Text("ann@example.org")
 		}
 		chain := chainOf(t, c.line)
-		chain.IdentifyBy([]string{c.id})
+		chain.IdentifyBy(true, []string{c.id})
 		if _, err := chain.Apply(&r); err != nil || chain.Rekeyed() != c.want {
 			t.Errorf("%+v: %t, %v", c, chain.Rekeyed(), err)
 		}
 	}
 	chain := chainOf(t, "MaskPattern")
-	chain.IdentifyBy([]string{"email"})
+	chain.IdentifyBy(true, []string{"email"})
 	if _, err := chain.Apply(&connect.Record{Value: data.Bytes([]byte(`{"email":"ann@example.org"}`))}); err != nil || !chain.Rekeyed() {
 		t.Errorf("JSON that its converter leaves as bytes: %t, %v", chain.Rekeyed(), err)
 	}
@@ -151,7 +151,7 @@ func TestHashesOfCapturedRows(t *testing.T) {
 		{"Unwrap" + hash + " || HoistField$Key ; field=k", "email", true},
 	} {
 		chain, isReported := chainOf(t, c.line), false
-		chain.IdentifyBy([]string{c.id})
+		chain.IdentifyBy(true, []string{c.id})
 		for op, side := range map[string]int{"c": 1, "d": 0} {
 			envelope := data.Object{{Name: "before"}, {Name: "after"}, {Name: "source", Value: data.Object{}}, {Name: "op", Value: op}}
 			envelope[side].Value = row
@@ -177,7 +177,7 @@ func TestRekeyedChangesInSource(t *testing.T) {
 		isRekeyed, warns        bool
 	}{
 		{"Unwrap || ValueToKey ; fields=aggregateid", "", "", true, true},
-		{"Unwrap || ValueToKey ; fields=aggregateid", "accept", "", true, false},
+		{"Unwrap || ValueToKey ; fields=aggregateid", "accept", "", false, false},
 		{"Unwrap || ValueToKey ; fields=aggregateid", "", "t", true, false},
 		{"Unwrap ; route.by.field=aggregatetype", "", "", false, false},
 		{"Unwrap ; route.by.field=aggregatetype", "", "t", true, false},
@@ -194,5 +194,24 @@ func TestRekeyedChangesInSource(t *testing.T) {
 		if warnings := chain.TakeWarnings(); problems != nil || err != nil || chain.Rekeyed() != c.isRekeyed || (len(warnings) > 0) != c.warns {
 			t.Errorf("%+v: %t, %q, %v, %v", c, chain.Rekeyed(), warnings, problems, err)
 		}
+	}
+}
+
+// BenchmarkIdentity measures what Rekeyed adds to three steps.
+func BenchmarkIdentity(b *testing.B) {
+	row := data.Object{{Name: "id", Value: int64(7)}, {Name: "name", Value: "Ann"}, {Name: "city", Value: "Oslo"}}
+	for name, fields := range map[string][]string{"append": nil, "key": {}, "field": {"id"}} {
+		b.Run(name, func(b *testing.B) {
+			line := "MaskField ; fields=name || ReplaceField ; renames=city:town || InsertField ; static.field=a ; static.value=b"
+			chain, _ := transform.NewChain(settingsOf(line), transform.BuiltIn())
+			chain.IdentifyBy(fields != nil, fields)
+			in := connect.Record{Topic: "t", Key: data.Value{Tree: row[:1]}, Value: data.Value{Tree: row}}
+			for b.Loop() {
+				r := in
+				if keep, err := chain.Apply(&r); !keep || chain.Rekeyed() {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
