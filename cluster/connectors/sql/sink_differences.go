@@ -26,6 +26,8 @@ import (
 // difference is a stored warning.
 type difference struct{ table, text, reading string }
 
+const subjectAppended = "appended"
+
 const lacksValue = "table %q has a new row without a large (TOAST) value that its source has not sent: read the table again with %s"
 
 // snapshotCommand has placeholders for what the record does not tell.
@@ -121,6 +123,7 @@ func (s *sink) storeDifferences(e *edit) (err error) {
 	case e.incomplete:
 		e.differs("many rows", lacksValue+" --truncate", e.target.name, e.snapshotCommand())
 	case e.verb == truncate:
+		delete(s.warnings, s.differenceID(e, subjectAppended))
 		err = s.endDifferences(s.differenceID(e, ""))
 	case len(s.differences) > 0 && (e.deleted || !e.partial):
 		if id := s.differenceID(e, e.rowName()); s.differences[id].text != "" {

@@ -107,6 +107,7 @@ func TestSinkFindsKeys(t *testing.T) {
 			"plain":   {"", `null {"id":1}`, "id"},
 			"named":   {"id", `null {"id":1}`, ""},
 			"changes": {"", `{"id":1} {"op":"c","after":{"id":1}}`, ""},
+			"floats":  {"", `{"id":1.5} {"op":"c","after":{"id":1}}`, "id"},
 		} {
 			d.query("CREATE TABLE " + table + " (id int PRIMARY KEY)")
 			w := d.writer("", connect.Config{"transforms": "t", "pk.fields": c.fields, "offsets.table": "offsets_" + table})
@@ -114,6 +115,23 @@ func TestSinkFindsKeys(t *testing.T) {
 			if got := strings.Join(w.Sink.(history.KeyFinder).FoundKeys(partition.Topic), ","); err != nil || got != c.want {
 				t.Errorf("%s: %q, %v", table, got, err)
 			}
+		}
+	})
+}
+
+// Goal: a truncation in the middle of a batch does not end the warning about the rows after it.
+func TestSinkWarnsAfterTruncation(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		d.query("CREATE TABLE t (id int)")
+		w := d.writer("", connect.Config{"truncate.enabled": "true"})
+		const row = `{"id":1} {"id":1}`
+		records := w.parse("t", row, row, `null {"op":"t","source":{},"before":null,"after":null}`, row, row)
+		for i := range records {
+			records[i].Headers = []record.Header{{Key: origin.Header, Value: []byte("in:log@1.1.1")}}
+		}
+		err := w.try(records...)
+		if got := w.Sink.(connect.Warner).Warnings(); err != nil || len(got) != 1 || !strings.Contains(got[0], "a new row for each change") {
+			t.Errorf("%q, %v", got, err)
 		}
 	})
 }

@@ -314,12 +314,12 @@ func (s *sink) checkAppending(e *edit) error {
 	case s.topic(e).Compacted && !s.task.Legacy:
 		return fmt.Errorf("topic %s is compacted, so a record replaces the row of its key, and no column is known for that: %s", topic, remedy)
 	case s.topic(e).Compacted, e.captured && e.record.Key.Tree != nil && !s.topic(e).Stream:
-		const subject, appended = "appended", "table %q gets a new row for each change of a key in topic %s. To append, set " +
+		const appended = "table %q gets a new row for each change of a key in topic %s. To append, set " +
 			"insert.mode=insert. Otherwise remove its outdated rows, and give it a primary key, or set pk.mode=record_key and pk.fields"
 		if e.deleted { // it writes nothing, so it has no transaction to store a warning in
-			s.warn(s.differenceID(e, subject), appended, table, topic)
-		} else if s.takesWarning(e, subject) {
-			e.differs(subject, appended, table, topic)
+			s.warn(s.differenceID(e, subjectAppended), appended, table, topic)
+		} else if s.takesWarning(e, subjectAppended) {
+			e.differs(subjectAppended, appended, table, topic)
 		}
 	}
 	return nil

@@ -53,9 +53,12 @@ func (s *sink) guardKey(e *edit, t *table, key []field) []field {
 
 func (s *sink) warnOfNarrowKey(e *edit, key, own []field) {
 	if subject := "narrow key"; s.takesWarning(e, subject) {
+		refill := "empty it, and reset the sink's offsets"
+		if e.isChange {
+			refill = "and read it again with " + e.snapshotCommand() + " --truncate"
+		}
 		e.differs(subject, "table %q is written by %s, and its records have the key %s, so different rows may replace each other: give it "+
-			"that key, check pk.fields, and read it again with %s --truncate", e.target.name, keyText(namesOf(key)), keyText(namesOf(own)),
-			e.snapshotCommand())
+			"that key, check pk.fields, %s", e.target.name, keyText(namesOf(key)), keyText(namesOf(own)), refill)
 	}
 }
 
@@ -65,13 +68,16 @@ func (s *sink) noteTableKey(e *edit, key []field) {
 	if c := s.task.Config; c["transforms"] == "" || s.keyFields != nil || c["pk.mode"] == "record_key" || c["pk.mode"] == "kafka" {
 		return
 	}
-	var compared []field
-	if e.isChange {
-		compared = s.recordKey(e)
+	var own []field
+	if e.isChange && !s.topic(e).Stream {
+		own = s.recordKey(e)
 	}
+	isSameKey := len(own) == len(key) && s.hasAll(own, key)
 	topic := e.record.Place.Topic
 	for _, f := range key {
-		if _, isCompared := s.find(compared, f.name); !isCompared && !slices.Contains(s.foundKeys[topic], f.name) {
+		inKey, _ := s.find(own, f.name)
+		isCompared := isSameKey && areComparable(f.value.Tree, inKey.value.Tree)
+		if !isCompared && !slices.Contains(s.foundKeys[topic], f.name) {
 			s.foundKeys[topic] = append(s.foundKeys[topic], f.name)
 		}
 	}
@@ -91,10 +97,20 @@ func (s *sink) checkKeyValues(e *edit, key, own []field) {
 	}
 }
 
-// isOtherValue compares only integers and text, since the converters of keys and values may give other values in different forms.
-func isOtherValue(a, b any) bool {
+// areComparable holds only for integers and text, since the converters of keys and values may give other values in different forms.
+func areComparable(a, b any) bool {
 	x, y := reflect.ValueOf(a), reflect.ValueOf(b)
-	return x.CanInt() && y.CanInt() && x.Int() != y.Int() || x.Kind() == reflect.String && y.Kind() == reflect.String && a != b
+	return x.CanInt() && y.CanInt() || x.Kind() == reflect.String && y.Kind() == reflect.String
+}
+
+func isOtherValue(a, b any) bool {
+	if !areComparable(a, b) {
+		return false
+	}
+	if x := reflect.ValueOf(a); x.CanInt() {
+		return x.Int() != reflect.ValueOf(b).Int()
+	}
+	return a != b
 }
 
 // watchOldRows is for an edit that may have changed a column of key, and so miss its old row. It returns key in the order that findOldRows

@@ -178,7 +178,11 @@ func (s *sink) missing(to *target, t *table) (columns []Column, err error) {
 		if err := s.decide(e, t); err != nil {
 			return nil, err
 		}
-		if tries < maxPlans && !e.deleted && !e.half && !e.noted && i+1 < len(to.edits) {
+		// A plan gives no warnings, so it must not outlast those of its model: a truncation ends them, and a written edit stores none.
+		mayBeModel := !e.deleted && !e.half && !e.noted && !s.offsetStore.has(e.record.Place)
+		if e.verb == truncate {
+			plans = nil
+		} else if tries < maxPlans && mayBeModel && i+1 < len(to.edits) {
 			if p := s.compile(e, t); p != nil {
 				plans = append(plans, p)
 			}
