@@ -1,10 +1,15 @@
 package worker
 
 import (
+	"fmt"
+	"slices"
+	"strings"
+
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/internal/lake"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // warnOfLeftTables is for an iceberg-sink none of whose topics exists. No task opens the plugin then, which otherwise warns of the tables
@@ -28,4 +33,28 @@ func (w *Worker) warnOfLeftTables(metadata *placement.Table, d *defined, s *repo
 	}
 	warnings := iceberg.LeftWarnings(d.name, left)
 	s.Warnings, s.Degraded.Warnings = append(s.Warnings, warnings...), s.Degraded.Warnings+int64(len(warnings))
+}
+
+// warnOfDeletedInputs is for an iceberg-sink, whose tables must have every record. Nobody knows where a deleted topic has ended. One ID
+// accepts all deletions, since some users delete a topic each day.
+func (w *Worker) warnOfDeletedInputs(metadata *placement.Table, d *defined, s *report.Status) {
+	if d.Plugin != iceberg.SinkName {
+		return
+	}
+	id := iceberg.WarningID("deleted topics")
+	if slices.Contains(connect.Config(d.Config).List(iceberg.KeyDismissed), id) {
+		return
+	}
+	var deleted []string
+	for name := range d.Inputs {
+		if metadata.Topics[name] == nil {
+			deleted = append(deleted, name)
+		}
+	}
+	if deleted = w.subscribed(d, deleted); len(deleted) > 0 {
+		s.Degraded.Warnings++
+		s.Warnings = append(s.Warnings, fmt.Sprintf("topic %.300s was deleted, so the tables lack any records that the sink had not read by "+
+			"then: send those again if you have them. Then remove the topic from the sink's settings, or, to accept this and all later "+
+			"deletions, add %s to %s", strings.Join(deleted, ", "), id, iceberg.KeyDismissed))
+	}
 }

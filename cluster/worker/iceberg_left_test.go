@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	icebergsink "github.com/millstream-io/millstream/cluster/connectors/iceberg"
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -71,7 +73,8 @@ func TestTableOfDeletedTopic(t *testing.T) {
 			w.produce(topic, `{"n":1}`)
 			w.hasRows("lake", topic, 1)
 		}
-		var accepted []string
+		accepted := []string{iceberg.WarningID("deleted topics")}
+		w.ok(w.patch("lake", "warnings.dismissed", accepted[0]))
 		for _, topic := range topics[:3] {
 			w.equal(w.allWarnings("lake"), "[]")
 			w.ok(w.m.Client().DeleteTopic(w.ctx, topic))
@@ -80,6 +83,25 @@ func TestTableOfDeletedTopic(t *testing.T) {
 			accepted = append(accepted, id[:8])
 			w.ok(w.patch("lake", "warnings.dismissed", strings.Join(accepted, ",")))
 		}
+	})
+}
+
+// Goal: a sink warns of a deleted topic of which no table has a record, until each remedy.
+func TestDeletedTopicWithoutTable(t *testing.T) {
+	withLake(t, func(w lakeWorld) {
+		w.produce("a", `{"n":1}`)
+		w.ok(failed(w.m.Client().CreateTopic(w.ctx, client.NewTopic{Name: "b", Partitions: 1})))
+		w.create("lake", strings.Replace(icebergOfT, "topics=t", "topics=a,b iceberg.tables=t", 1))
+		w.hasRows("lake", "t", 1)
+		w.equal(w.allWarnings("lake"), "[]")
+		w.ok(w.m.Client().DeleteTopic(w.ctx, "b"))
+		w.start()
+		_, id, _ := strings.Cut(w.warnsOnce("lake", "topic b was deleted"), "add ")
+		w.ok(w.patch("lake", "warnings.dismissed", id[:8]))
+		w.equal(w.allWarnings("lake"), "[]")
+		w.ok(w.patch("lake", "topics", "a"))
+		w.ok(w.patch("lake", "warnings.dismissed", ""))
+		w.equal(w.allWarnings("lake"), "[]")
 	})
 }
 

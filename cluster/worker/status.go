@@ -136,6 +136,7 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 	w.warnOfCopies(t, d, &s)
 	w.warnOfUntracked(t, d, &s)
 	w.warnOfLeftTables(t, d, &s)
+	w.warnOfDeletedInputs(t, d, &s)
 	d.warnOfRestore(t, w.ports.Now(), &s)
 	if len(s.Tasks) > 0 {
 		s.Connector.WorkerID = cmp.Or(s.Tasks[0].WorkerID, s.Connector.WorkerID)

@@ -230,9 +230,9 @@ func (s *sink) isNotable(ledger table.Ledger, topics []string) bool {
 	return false
 }
 
-// hasFormerTopics reports whether a table that is still written needs one of formerTopicWarnings.
+// hasFormerTopics reports whether a table that is still written has keyed rows of a topic that no longer leads to it.
 func (s *sink) hasFormerTopics(name iceberg.Name, ledger table.Ledger, topics []string) bool {
-	return len(s.notableTopics(name, topics, &ledger)) > 0 && s.reach.whyLeft(name, topics, ledger.Routing) == ""
+	return ledger.Upsert && s.formerTopics(name, topics, &ledger) != nil && s.reach.whyLeft(name, topics, ledger.Routing) == ""
 }
 
 // searchSubject gives the ID of the warning that a search has failed.

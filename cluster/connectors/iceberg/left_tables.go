@@ -307,37 +307,16 @@ func (s *sink) formerTopics(name iceberg.Name, topics []string, ledger *table.Le
 	return former
 }
 
-// deletedSubject has one ID for all tables and topics, since some users delete a topic each day.
-const deletedSubject = "deleted topics"
-
-// notableTopics is formerTopics, but for an appended table only the deleted ones, of which nobody knows where they have ended.
-func (s *sink) notableTopics(name iceberg.Name, topics []string, ledger *table.Ledger) []string {
-	former := s.formerTopics(name, topics, ledger)
-	if ledger.Upsert || former == nil {
-		return former
-	}
-	_, isShown := s.warningID(deletedSubject)
-	return slices.DeleteFunc(former, func(topic string) bool {
-		_, exists := s.task.Topic(topic)
-		return exists || !isShown
-	})
-}
-
-// formerTopicWarnings is for a table that other topics go on writing. It is not stored, since a topic may return.
+// formerTopicWarnings is for an upserted table that other topics go on writing. It is not stored, since a topic may return.
 func (t *target) formerTopicWarnings() []string {
-	if t.Metadata() == nil || t.IsEmpty() {
+	if !t.Ledger.Upsert || t.Metadata() == nil || t.IsEmpty() {
 		return nil
 	}
-	former := t.sink.notableTopics(t.Name, t.topics, &t.Ledger)
-	if len(former) == 0 || t.sink.reach.whyLeft(t.Name, t.topics, t.Ledger.Routing) != "" {
+	former := t.sink.formerTopics(t.Name, t.topics, &t.Ledger)
+	if former == nil || t.sink.reach.whyLeft(t.Name, t.topics, t.Ledger.Routing) != "" {
 		return nil
 	}
 	list := strings.Join(former, ", ")
-	if !t.Ledger.Upsert {
-		return []string{fmt.Sprintf("table %q may lack the last records of topic %.300s, if that was deleted before the sink had read "+
-			"them: send them again if you have them. To accept this for all tables and later deletions, add %s to %s", t.Name, list,
-			iceberg.WarningID(deletedSubject), keyDismissed)}
-	}
 	id, isShown := t.sink.warningID(t.Metadata().UUID + "former " + list)
 	if !isShown {
 		return nil

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/internal/iceberg"
-	"github.com/millstream-io/millstream/topology/connect"
 )
 
 const isLeft = `table "test.orders" is no longer written`
@@ -200,23 +199,6 @@ func TestRowsOfFormerTopic(t *testing.T) {
 	a.deliver(w.record(0, "", `{"n":1}`))
 	w.switchTo("b")
 	a.restart(keyTables, "orders").expectWarning("")
-}
-
-// Goal: an appended table that other topics go on writing warns of a deleted one. The acceptance also covers the next.
-func TestDeletedTopicOfAppendedTable(t *testing.T) {
-	w, settings := newWorld(t), []string{keyTables, "orders"}
-	w.switchTo("a")
-	a := w.start(settings...)
-	for _, next := range []struct{ topic, warning string }{{"b", "may lack the last records of topic a,"}, {"c", ""}} {
-		a.deliver(w.record(0, "", `{"n":1}`))
-		w.switchTo(next.topic)
-		a = a.restart(settings...)
-		a.task.Topic = func(name string) (connect.TopicInfo, bool) { return w.info, name == w.topic }
-		if a.expectWarning(next.warning); next.warning != "" {
-			settings = append(settings, a.acceptance()...)
-			a = a.restart(settings...)
-		}
-	}
 }
 
 // Goal: with an external catalog, the sink finds its own tables in its namespaces, in its receipts, and in the built-in catalog. Method:
