@@ -45,13 +45,7 @@ func (w *Worker) warnOfDeletedInputs(metadata *placement.Table, d *defined, s *r
 	if slices.Contains(connect.Config(d.Config).List(iceberg.KeyDismissed), id) {
 		return
 	}
-	var deleted []string
-	for name := range d.Inputs {
-		if metadata.Topics[name] == nil {
-			deleted = append(deleted, name)
-		}
-	}
-	if deleted = w.subscribed(d, deleted); len(deleted) > 0 {
+	if deleted := w.subscribed(d, d.deletedInputs(metadata)); len(deleted) > 0 {
 		s.Degraded.Warnings++
 		s.Warnings = append(s.Warnings, fmt.Sprintf("topic %.300s was deleted, so the tables lack any records that the sink had not read by "+
 			"then: send those again if you have them. Then remove the topic from the sink's settings, or, to accept this and all later "+

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -74,13 +75,23 @@ func (d *defined) withInputs(metadata *placement.Table, subscribed []string, top
 		}
 	}
 	if needed > max(next.inputRoom(), 0) {
-		maps.DeleteFunc(next.Inputs, func(name string, _ input) bool { return metadata.Topics[name] == nil })
+		deleted := next.deletedInputs(metadata)
+		if d.Plugin == iceberg.SinkName && len(deleted) > 0 { // one keeps warnOfDeletedInputs going
+			deleted = deleted[1:]
+		}
+		for _, name := range deleted {
+			delete(next.Inputs, name)
+		}
 	}
 	for room := next.inputRoom(); room > 0 && len(added) > 0; added = added[1:] {
 		next.Inputs[added[0].Name] = input{Digest: topicDigest(added[0])}
 		room -= len(added[0].Name) + inputOverhead
 	}
 	return &next
+}
+
+func (d *defined) deletedInputs(metadata *placement.Table) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.Inputs)), func(name string) bool { return metadata.Topics[name] != nil })
 }
 
 // inputRoom returns the bytes that are left for inputs. The last one may exceed them.
