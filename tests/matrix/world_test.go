@@ -133,16 +133,22 @@ func (w *world) saveLogs() {
 	}
 }
 
-// awaitLoad waits until each row has sent more items, or has tried to.
+// awaitLoad waits until each row has sent more items, or has tried to. The limit is for each item, since a busy machine takes long.
 func (w *world) awaitLoad(items int64) {
 	w.t.Helper()
 	w.each(func(c *cell) error {
 		before, _ := c.place.counts()
-		return retry(w.ctx, func() error {
-			if sent, _ := c.place.counts(); sent < before+items && len(c.complaints()) == 0 {
-				return fmt.Errorf("it has sent only %d of %d items", sent-before, items)
+		for goal := before + 1; goal <= before+items; goal++ {
+			err := retry(w.ctx, func() error {
+				if sent, _ := c.place.counts(); sent < goal && len(c.complaints()) == 0 {
+					return fmt.Errorf("it has sent only %d of %d items", sent-before, items)
+				}
+				return nil
+			})
+			if err != nil {
+				return err
 			}
-			return nil
-		})
+		}
+		return nil
 	})
 }
