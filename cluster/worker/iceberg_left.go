@@ -2,6 +2,7 @@ package worker
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,20 +36,23 @@ func (w *Worker) warnOfLeftTables(metadata *placement.Table, d *defined, s *repo
 	s.Warnings, s.Degraded.Warnings = append(s.Warnings, warnings...), s.Degraded.Warnings+int64(len(warnings))
 }
 
-// warnOfDeletedInputs is for an iceberg-sink, whose tables must have every record. Nobody knows where a deleted topic has ended. One ID
-// accepts all deletions, since some users delete a topic each day.
+// deletedInputsID accepts all deletions, since some users delete a topic each day.
+var deletedInputsID = iceberg.WarningID("deleted topics")
+
+// warnsOfDeletedInputs holds for an iceberg-sink, whose tables must have every record. Nobody knows where a deleted topic has ended.
+func (d *defined) warnsOfDeletedInputs() bool {
+	return d.Plugin == iceberg.SinkName && !slices.Contains(connect.Config(d.Config).List(iceberg.KeyDismissed), deletedInputsID)
+}
+
 func (w *Worker) warnOfDeletedInputs(metadata *placement.Table, d *defined, s *report.Status) {
-	if d.Plugin != iceberg.SinkName {
+	if !d.warnsOfDeletedInputs() {
 		return
 	}
-	id := iceberg.WarningID("deleted topics")
-	if slices.Contains(connect.Config(d.Config).List(iceberg.KeyDismissed), id) {
-		return
-	}
-	if deleted := w.subscribed(d, d.deletedInputs(metadata)); len(deleted) > 0 {
+	deleted := slices.DeleteFunc(slices.Collect(maps.Keys(d.Inputs)), func(name string) bool { return metadata.Topics[name] != nil })
+	if deleted = w.subscribed(d, deleted); len(deleted) > 0 {
 		s.Degraded.Warnings++
 		s.Warnings = append(s.Warnings, fmt.Sprintf("topic %.300s was deleted, so the tables lack any records that the sink had not read by "+
-			"then: send those again if you have them. Then remove the topic from the sink's settings, or, to accept this and all later "+
-			"deletions, add %s to %s", strings.Join(deleted, ", "), id, iceberg.KeyDismissed))
+			"then: send those again if you have them. Then leave the topic out of topics or topics.regex, or, to accept this and all later "+
+			"deletions, add %s to %s", strings.Join(deleted, ", "), deletedInputsID, iceberg.KeyDismissed))
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/internal/iceberg"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -51,7 +50,7 @@ func (w *Worker) inputRecorder(d *defined, slot *slot) func(context.Context, []*
 }
 
 // withInputs returns a copy with more topics, and only with the subscribed ones, whose names are sorted. It forgets deleted topics if new
-// ones need their room.
+// ones need their room, unless the status has to name them.
 func (d *defined) withInputs(metadata *placement.Table, subscribed []string, topics []*placement.Topic, now time.Time) *defined {
 	next := *d
 	next.Inputs = map[string]input{}
@@ -74,24 +73,14 @@ func (d *defined) withInputs(metadata *placement.Table, subscribed []string, top
 			added, needed = append(added, t), needed+len(t.Name)+inputOverhead
 		}
 	}
-	if needed > max(next.inputRoom(), 0) {
-		deleted := next.deletedInputs(metadata)
-		if d.Plugin == iceberg.SinkName && len(deleted) > 0 { // one keeps warnOfDeletedInputs going
-			deleted = deleted[1:]
-		}
-		for _, name := range deleted {
-			delete(next.Inputs, name)
-		}
+	if needed > max(next.inputRoom(), 0) && !d.warnsOfDeletedInputs() {
+		maps.DeleteFunc(next.Inputs, func(name string, _ input) bool { return metadata.Topics[name] == nil })
 	}
 	for room := next.inputRoom(); room > 0 && len(added) > 0; added = added[1:] {
 		next.Inputs[added[0].Name] = input{Digest: topicDigest(added[0])}
 		room -= len(added[0].Name) + inputOverhead
 	}
 	return &next
-}
-
-func (d *defined) deletedInputs(metadata *placement.Table) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.Inputs)), func(name string) bool { return metadata.Topics[name] != nil })
 }
 
 // inputRoom returns the bytes that are left for inputs. The last one may exceed them.

@@ -12,22 +12,29 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: a new topic takes the room of deleted ones, but does not end an Iceberg sink's warning about them.
+// Goal: a new topic takes the room of deleted ones, unless an Iceberg sink still has to warn of them.
 func TestNewInputReplacesDeletedOnes(t *testing.T) {
 	added := &placement.Topic{Name: "new"}
 	metadata := &placement.Table{
 		Topics: map[string]*placement.Topic{added.Name: added}, ByID: map[record.TopicID]*placement.Topic{added.ID: added},
 	}
-	for plugin, want := range map[string]int{iceberg.SinkName: 1, "file-sink": 0} {
+	for _, c := range []struct {
+		plugin, dismissed string
+		keeps             bool
+	}{{iceberg.SinkName, "", true}, {iceberg.SinkName, deletedInputsID, false}, {"file-sink", "", false}} {
 		d := &defined{}
-		d.Plugin, d.Inputs = plugin, map[string]input{}
+		d.Plugin, d.Config, d.Inputs = c.plugin, map[string]string{iceberg.KeyDismissed: c.dismissed}, map[string]input{}
 		for d.inputRoom() > 0 {
 			d.Inputs[fmt.Sprint("old", len(d.Inputs))] = input{Digest: 1}
 		}
 		subscribed := append([]string{added.Name}, slices.Sorted(maps.Keys(d.Inputs))...)
 		next := d.withInputs(metadata, subscribed, []*placement.Topic{added}, time.Time{})
-		if deleted := next.deletedInputs(metadata); len(deleted) != want || len(next.Inputs) != want+1 {
-			t.Errorf("%s has %v", plugin, next.Inputs)
+		want := map[string]input{added.Name: {Digest: topicDigest(added)}}
+		if c.keeps {
+			want = d.Inputs
+		}
+		if !maps.Equal(next.Inputs, want) {
+			t.Errorf("%+v has %v", c, next.Inputs)
 		}
 	}
 }
