@@ -100,8 +100,8 @@ func (w *Worker) warnOfUntracked(metadata *placement.Table, d *defined, s *repor
 		return metadata.Topics[name] != nil && d.Inputs[name].Digest == 0 && d.Copied[name] == 0
 	}
 	if d.Way == waySink && d.inputRoom() <= 0 && slices.ContainsFunc(w.sinkTopics(d), untracked) {
-		s.Warnings = append(s.Warnings, "it reads too many topics to notice of each that it is created again, which loses its unread "+
-			"records: divide them among several connectors")
+		s.Warnings = append(s.Warnings, "it reads too many topics to track them all, so one may be deleted or created again without a "+
+			"warning, which loses its unread records: divide them among several connectors")
 	}
 }
 
