@@ -315,7 +315,15 @@ func useConsumerGroup(u *featureUse) func() {
 func useGrowth(u *featureUse) func() {
 	consume := useConsumerGroup(u)
 	return func() {
-		u.user().do("", "topic", "add-partitions", u.name, "1")
+		const exitTryAgain = 6 // as while the controller changes after a node's restart
+		harness.Await(u.t, limit, func() bool {
+			cmd := u.user().command("topic", "add-partitions", u.name, "1", "--quiet")
+			out, err := cmd.CombinedOutput()
+			if err != nil && cmd.ProcessState.ExitCode() != exitTryAgain {
+				u.t.Fatalf("%s does not grow: %v\n%s", u.name, err, out)
+			}
+			return err == nil
+		}, "%s to grow", u.name)
 		consume()
 	}
 }
